@@ -3,7 +3,7 @@
 
 use seedbed_common::bugs;
 use seedbed_services::files::FileOp;
-use seedbed_services::jobs::{AttemptId, JobEvent};
+use seedbed_services::jobs::{AttemptId, JobEvent, Task};
 use seedbed_sim::{DiskResult, NodeId};
 
 use crate::context::{Ctx, FilePurpose, Setup};
@@ -66,6 +66,10 @@ bugs! {
         about: "A worker keeps the map outputs of finished jobs for ever.",
         source: "a common leak of shuffle files",
     }
+    KilledCounted = "killed-counted" breaks "failures-justified" {
+        about: "An attempt that is lost with its worker counts against `max_attempts`.",
+        source: "Hadoop's rule that killed attempts do not count, left out",
+    }
 }
 
 impl Worker {
@@ -121,6 +125,18 @@ impl Coordinator {
             reduces.complete(task.number);
         }
         self.finish_job_if_complete(ctx, task.job)
+    }
+
+    /// [`Bug::KilledCounted`]: blames the task for the loss of a worker.
+    pub(crate) fn count_killed_attempt<S: Setup>(
+        &mut self,
+        ctx: &mut Ctx<'_, '_, S>,
+        task: Task,
+        attempt: AttemptId,
+    ) {
+        if self.count_failure(ctx, task, attempt).is_err() {
+            ctx.crash();
+        }
     }
 
     /// [`Bug::ReportsCounted`]: counts a second report of a task as one more completed task.

@@ -134,6 +134,7 @@ impl<'a> Computation<'a> {
             if skipped_lines.contains(&offset) {
                 continue;
             }
+            effects.record_progress();
             let mut emitter = MapEmitter { pairs: &mut pairs, effects: &mut effects };
             self.map_line(split, offset, line, &mut emitter);
             if effects.has_crashed {
@@ -187,6 +188,7 @@ impl<'a> Computation<'a> {
         // Section 4.2: keys are processed in increasing order, so each output file is sorted.
         let mut text = String::new();
         for_each_key(&pairs, |key, values| {
+            effects.record_progress();
             let mut emitter = ReduceEmitter { text: &mut text, effects: &mut effects };
             self.job.reduce(key, values, &mut emitter);
         });
@@ -251,6 +253,8 @@ fn blank_yield(len: u64, per_thousand: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -324,6 +328,42 @@ mod tests {
                     map_outputs.iter().map(|output| output.get(reduce)).collect();
                 prop_assert_eq!(computation.reduce(&fetched, 0).unwrap().0, expected);
             }
+        }
+    }
+
+    #[test]
+    fn progress_ends_a_pause() {
+        /// Pauses for a second at each `p` of a line, emits at each `e`, and counts at each `c`.
+        struct Scripted;
+
+        impl Job for Scripted {
+            fn name(&self) -> &'static str {
+                "scripted"
+            }
+
+            fn about(&self) -> &'static str {
+                "does what its input says"
+            }
+
+            fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
+                for step in line.text.chars() {
+                    match step {
+                        'p' => out.pause(Duration::from_secs(1)),
+                        'e' => out.pair("key", 1),
+                        _ => out.count("steps", 1),
+                    }
+                }
+            }
+
+            fn reduce(&self, _: &str, _: &[&str], _: &mut ReduceEmitter<'_>) {}
+        }
+
+        let computation = Computation { job: &Scripted, argument: "", reduce_count: 1 };
+        for (text, longest) in [("pppp", 4), ("p\nppp", 3), ("ppepp", 2), ("pppcp", 3)] {
+            let input = text.as_bytes().to_vec().into();
+            let (_, effects) = computation.map(&Split::whole_file("f"), &input, &[], 0).unwrap();
+            assert_eq!(effects.pause, Duration::from_secs(4));
+            assert_eq!(effects.longest_pause, Duration::from_secs(longest), "{text}");
         }
     }
 

@@ -30,10 +30,18 @@ pub(crate) fn with_jobs(cluster: &Declaration) -> Declaration {
     // Splits that are shorter than a line, and empty files.
     let tiny_files = text(between(1, 3), one_of(["0B", "1B", "100B"]), json!({}));
     let tiny_splits = with(tiny_files, text_job(&between("8B", "80B")));
-    let many_maps = cluster
-        .clone()
-        .inputs([text(between(65, 90), json!("1B"), json!({}))])
-        .workloads([json!({ "job": text_job(&Json::Null) })]);
+    let one_job =
+        |input: Json, job: Json| cluster.clone().inputs([input]).workloads([json!({ "job": job })]);
+    let one_byte_files = |count: Json| text(count, json!("1B"), json!({}));
+    let mut many_tasks = vec![one_job(one_byte_files(between(65, 90)), text_job(&Json::Null)); 4];
+    // Hundreds of tasks cost several times as much as a usual seed, so they are rare.
+    let mut many_reduces = text_job(&Json::Null);
+    many_reduces["reduces"] = between(100, 300);
+    many_tasks.extend([
+        one_job(one_byte_files(between(200, 600)), text_job(&Json::Null)),
+        one_job(few_files(json!({})), many_reduces),
+    ]);
+    let many_tasks = Declaration::one_of(many_tasks);
     let long_word = json!({ "y".repeat(LONG_WORD_BYTES): 2 });
     let long_lines =
         with(text(json!(1), json!("500B"), long_word), text_job(&between("500B", "4000B")));
@@ -66,7 +74,7 @@ pub(crate) fn with_jobs(cluster: &Declaration) -> Declaration {
         .inputs([few_files(json!({}))])
         .workloads([series_of(&job_without_input), json!({ "job": text_job(&any_split) })]);
     let mut kinds = vec![plain; 5];
-    kinds.extend([tiny_splits, many_maps, long_lines, bad_lines, slow_or_crashing]);
+    kinds.extend([tiny_splits, many_tasks, long_lines, bad_lines, slow_or_crashing]);
     kinds.extend([blank, partly_blank, without_input]);
     Declaration::one_of(kinds).work_time(SERIES_TIME)
 }

@@ -5,18 +5,18 @@
 //! show wasted work.
 
 use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use seedbed_common::Content;
 use seedbed_services::files::{FileSystem, INPUT, OUTPUT};
-use seedbed_services::jobs::{AttemptId, JobEvent, JobRet, JobSpec, Task};
+use seedbed_services::jobs::{AttemptId, JobEvent, JobFailure, JobRet, JobSpec, Task};
 use seedbed_sim::{
-    Answer, Invariant, InvariantError, Milestone, NodeId, Observation, OpId, Premise, VecMap,
-    VecSet, View, Watch, ensure, invariant,
+    Answer, Invariant, InvariantError, Milestone, NodeId, Observation, OpId, Premise, VecMap, View,
+    Watch, ensure, invariant,
 };
 
 use crate::compute::Computation;
-use crate::coordinator::JobState;
 use crate::jobs::JobSet;
 use crate::message::{Counters, FILES};
 use crate::node::MapReduce;
@@ -30,13 +30,16 @@ type SharedRuns = Rc<RefCell<SequentialRuns>>;
 
 pub(crate) const OUTPUT_COMPARED: &str = "output-compared";
 
-pub(crate) fn all<F: FileSystem, J: JobSet>() -> Vec<JobInvariant<F, J>> {
+pub(crate) fn all<F: FileSystem, J: JobSet>(may_jobs_fail: bool) -> Vec<JobInvariant<F, J>> {
     let reference = SharedRuns::default();
+    // A failed job is a result too, although it has no output to compare.
+    let has_output = if may_jobs_fail { Premise::Milestone } else { Premise::Result };
     vec![
         commit_once().given(Premise::Message("completion")),
-        outputs_whole(reference.clone()).given(Premise::Result(OUTPUT_COMPARED)),
+        outputs_whole(reference.clone()).given(has_output(OUTPUT_COMPARED)),
         outputs_complete(reference.clone()).given(Premise::Milestone(OUTPUT_COMPARED)),
         counters_exact(reference).given(Premise::Milestone(OUTPUT_COMPARED)),
+        failures_justified(),
     ]
 }
 
@@ -62,7 +65,7 @@ struct Commit {
 
 /// A restarted coordinator may commit the same attempt again, but never another one.
 fn commit_once<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
-    let mut commits: VecMap<Task, Commit> = VecMap::new();
+    let mut commits: BTreeMap<Task, Commit> = BTreeMap::new();
     let about = "at most one attempt of each reduce task commits";
     invariant::<MapReduce<F, J>>("commit-once", about, Watch::DELIVERED, move |seen, _| {
         let Observation::Delivered { host, item: &JobEvent::Committed(task, attempt) } = *seen
@@ -85,46 +88,36 @@ fn commit_once<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
 /// faults. A file under its final name must be right even before the job has finished.
 fn outputs_whole<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvariant<F, J> {
     let about = "every output file matches a sequential run of the job";
-    // Jobs finish in order. This many have been compared since they finished.
+    // Jobs end in order. This many have been compared since they ended.
     let mut compared_count = 0;
     let watch = Watch::REPLIED | Watch::CRASHED | Watch::HANDLED;
     invariant::<MapReduce<F, J>>("outputs-whole", about, watch, move |seen, world| {
         // The files may be unreadable at the reply, for example until GFS has replaced a corrupt
         // chunk. Each step of the coordinator therefore tries again.
-        let jobs = match *seen {
-            Observation::Handled { node, .. } => node.coordinator().map(|own| &own.jobs[..]),
-            _ => None,
-        };
-        let jobs = jobs.unwrap_or_default();
-        let has_uncompared_job = jobs.get(compared_count).is_some_and(JobState::is_finished);
-        if !has_uncompared_job && !exposes_output(seen) {
-            return Ok(());
+        if let Observation::Handled { node, .. } = *seen
+            && let Some(coordinator) = node.coordinator()
+        {
+            let uncompared = coordinator.jobs.iter().enumerate().skip(compared_count);
+            for (number, job) in uncompared.take_while(|(_, job)| job.has_ended()) {
+                let mut reference = reference.borrow_mut();
+                let Some(outputs) = reference.read_outputs(world, Scope::Job(job.id)) else {
+                    continue;
+                };
+                outputs.ensure_whole()?;
+                if number == compared_count {
+                    compared_count += 1;
+                }
+            }
         }
+        let Some(scope) = exposed_output(seen) else { return Ok(()) };
         let mut reference = reference.borrow_mut();
-        let Some(actual) = reference.read_outputs(world) else { return Ok(()) };
-        let is_compared =
-            |job: &JobState| job.is_finished() && reference.runs.contains_key(&job.id);
-        while jobs.get(compared_count).is_some_and(is_compared) {
-            compared_count += 1;
-        }
-        for expected in reference.runs.values().flat_map(|run| &run.files) {
-            let Some(content) = actual.get(&expected.name) else { continue };
-            ensure(expected.matches(content), || {
-                expected.error(format!(
-                    "`{}` differs from a sequential run (size {} B, expected {} B)",
-                    expected.name,
-                    content.len(),
-                    expected.content.len()
-                ))
-            })?;
-        }
-        Ok(())
+        reference.read_outputs(world, scope).map_or(Ok(()), |outputs| outputs.ensure_whole())
     })
 }
 
 /// Section 3.1: after a job has finished, its output is available in R files.
 fn outputs_complete<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvariant<F, J> {
-    let mut finished_jobs: VecSet<OpId> = VecSet::new();
+    let mut finished_jobs: BTreeSet<OpId> = BTreeSet::new();
     let mut last_started: Option<u32> = None;
     let about = "once a job is reported as finished, all of its output files exist";
     let watch = Watch::REPLIED | Watch::CRASHED | Watch::DELIVERED;
@@ -136,24 +129,27 @@ fn outputs_complete<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvar
             Observation::Replied { op, answer: Answer::Done(JobRet::Over(_)), .. } => {
                 finished_jobs.insert(op);
             }
-            // This reply reports every job that has started as finished.
+            // This reply reports every job that has started as finished, unless it has failed.
             Observation::Replied { host, answer: Answer::Done(JobRet::Idle), .. } => {
                 let coordinator = world.node(host).and_then(MapReduce::coordinator);
                 if let (Some(coordinator), Some(last)) = (coordinator, last_started) {
-                    for job in coordinator.jobs.iter().take(last as usize + 1) {
+                    let started = coordinator.jobs.iter().take(last as usize + 1);
+                    for job in started.filter(|job| !job.has_failed()) {
                         finished_jobs.insert(job.id);
                     }
                 }
             }
             _ => {}
         }
-        if finished_jobs.is_empty() || !exposes_output(seen) {
+        let Some(scope) = exposed_output(seen).filter(|_| !finished_jobs.is_empty()) else {
             return Ok(());
-        }
+        };
         let mut reference = reference.borrow_mut();
-        let Some(actual) = reference.read_outputs(world) else { return Ok(()) };
-        let runs = finished_jobs.iter().filter_map(|job| reference.runs.get(job));
-        for expected in runs.flat_map(|run| &run.files) {
+        let Some(Outputs { actual, runs }) = reference.read_outputs(world, scope) else {
+            return Ok(());
+        };
+        let finished = runs.iter().filter(|(job, _)| finished_jobs.contains(job));
+        for expected in finished.flat_map(|(_, run)| &run.files) {
             ensure(actual.contains_key(&expected.name), || {
                 let message = format!("the job has finished, but `{}` is missing", expected.name);
                 expected.error(message).field("reduces.completed_count")
@@ -172,7 +168,7 @@ fn counters_exact<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvaria
             return Ok(());
         };
         let mut reference = reference.borrow_mut();
-        reference.add_new_jobs(world);
+        reference.add_new_jobs(world, Scope::Job(op));
         let Some(ExpectedRun { counters, .. }) = reference.runs.get(&op) else { return Ok(()) };
         ensure(actual == counters, || {
             let [actual, counters] = [actual, counters].map(|all| {
@@ -186,21 +182,100 @@ fn counters_exact<F: FileSystem, J: JobSet>(reference: SharedRuns) -> JobInvaria
     })
 }
 
-/// A reply lets a client use the output, and a crash can leave partial files.
-fn exposes_output<F: FileSystem, J: JobSet>(seen: &Observation<'_, MapReduce<F, J>>) -> bool {
-    matches!(
-        seen,
-        Observation::Replied { answer: Answer::Done(_), .. } | Observation::Crashed { .. }
-    )
+/// A job may fail only if `max_attempts` allows it, and its workers have seen that many attempts of
+/// one task fail. A job that is reported as failed is never reported as finished, or the reverse.
+fn failures_justified<F: FileSystem, J: JobSet>() -> JobInvariant<F, J> {
+    let mut failed_attempts: BTreeMap<Task, u32> = BTreeMap::new();
+    let mut has_failed: BTreeMap<OpId, bool> = BTreeMap::new();
+    // A restart may change the options, and the coordinator then repeats its earlier decision.
+    let mut lowest_limit: Option<u32> = None;
+    let about = "a job fails only after `max_attempts` failed attempts of one task";
+    let watch = Watch::BOOTED | Watch::DELIVERED | Watch::REPLIED;
+    invariant::<MapReduce<F, J>>("failures-justified", about, watch, move |seen, _| {
+        let (op, failure) = match *seen {
+            Observation::Booted { node, .. } if node.coordinator().is_some() => {
+                lowest_limit = lowest_limit.into_iter().chain(node.params.max_attempts).min();
+                return Ok(());
+            }
+            Observation::Delivered { item: JobEvent::Fails(task, _), .. } => {
+                *failed_attempts.entry(*task).or_default() += 1;
+                return Ok(());
+            }
+            Observation::Replied { op, answer: Answer::Done(JobRet::Over(_)), .. } => (op, None),
+            Observation::Replied { op, answer: Answer::Done(JobRet::Failed(failure)), .. } => {
+                (op, Some(*failure))
+            }
+            _ => return Ok(()),
+        };
+        let error = |message: String| InvariantError::new(message).item(op).field("jobs.*.stage");
+        ensure(*has_failed.entry(op).or_insert(failure.is_some()) == failure.is_some(), || {
+            error("the job was reported both as finished and as failed".to_owned())
+        })?;
+        let Some(JobFailure { task, .. }) = failure else { return Ok(()) };
+        let Some(limit) = lowest_limit else {
+            let message = "the job has failed, although `max_attempts` is not set";
+            return Err(error(message.to_owned()).into());
+        };
+        let count = failed_attempts.get(&task).copied().unwrap_or_default();
+        ensure(count >= limit, || {
+            let seen = JobFailure { task, attempts: count };
+            error(format!("the job was given up after {seen}, but `max_attempts` is {limit}"))
+        })
+    })
+}
+
+/// The jobs whose output an invariant reads. Reading all of it after each job would make a series
+/// of jobs quadratic.
+#[derive(Clone, Copy)]
+enum Scope {
+    Job(OpId),
+    AllJobs,
+}
+
+/// A reply lets a client use the output, and a crash can leave partial files. Every client ends
+/// with a `Wait`, so the output of all jobs is checked again at the end.
+fn exposed_output<F: FileSystem, J: JobSet>(
+    seen: &Observation<'_, MapReduce<F, J>>,
+) -> Option<Scope> {
+    match *seen {
+        Observation::Replied { answer: Answer::Done(JobRet::Idle), .. }
+        | Observation::Crashed { .. } => Some(Scope::AllJobs),
+        Observation::Replied { op, answer: Answer::Done(_), .. } => Some(Scope::Job(op)),
+        _ => None,
+    }
 }
 
 /// The output that each job must produce.
 #[derive(Default)]
 struct SequentialRuns {
-    runs: VecMap<OpId, ExpectedRun>,
+    runs: BTreeMap<OpId, ExpectedRun>,
+}
+
+/// The actual output files of some jobs, and what those jobs must produce.
+struct Outputs<'r> {
+    actual: VecMap<String, Content>,
+    runs: Vec<(OpId, &'r ExpectedRun)>,
+}
+
+impl Outputs<'_> {
+    fn ensure_whole(&self) -> Result<(), Box<InvariantError>> {
+        for expected in self.runs.iter().flat_map(|(_, run)| &run.files) {
+            let Some(content) = self.actual.get(&expected.name) else { continue };
+            ensure(expected.matches(content), || {
+                expected.error(format!(
+                    "`{}` differs from a sequential run (size {} B, expected {} B)",
+                    expected.name,
+                    content.len(),
+                    expected.content.len()
+                ))
+            })?;
+        }
+        Ok(())
+    }
 }
 
 struct ExpectedRun {
+    folder: String,
     files: Vec<ExpectedFile>,
     counters: Counters,
 }
@@ -232,18 +307,33 @@ impl SequentialRuns {
     fn read_outputs<F: FileSystem, J: JobSet>(
         &mut self,
         world: &View<'_, MapReduce<F, J>>,
-    ) -> Option<VecMap<String, Content>> {
-        let outputs = files_under(world, OUTPUT)?;
-        self.add_new_jobs(world);
-        Some(outputs.into_iter().collect())
+        scope: Scope,
+    ) -> Option<Outputs<'_>> {
+        self.add_new_jobs(world, scope);
+        let (folder, runs) = match scope {
+            Scope::Job(job) => {
+                let run = self.runs.get(&job)?;
+                (&run.folder[..], vec![(job, run)])
+            }
+            Scope::AllJobs => (OUTPUT, self.runs.iter().map(|(job, run)| (*job, run)).collect()),
+        };
+        Some(Outputs { actual: files_under(world, folder)?.into_iter().collect(), runs })
     }
 
     /// While the coordinator is down, only the jobs seen earlier are checked. A job counts once it
     /// has started. Before that, a power failure may erase it and leave its folder to another job.
-    fn add_new_jobs<F: FileSystem, J: JobSet>(&mut self, world: &View<'_, MapReduce<F, J>>) {
+    fn add_new_jobs<F: FileSystem, J: JobSet>(
+        &mut self,
+        world: &View<'_, MapReduce<F, J>>,
+        scope: Scope,
+    ) {
         for (_, node) in world.nodes() {
             let Some(coordinator) = node.coordinator() else { continue };
-            for job in coordinator.jobs.iter().filter(|job| job.has_started()) {
+            let jobs = match scope {
+                Scope::Job(job) => coordinator.job_of(job).map_or(&[][..], std::slice::from_ref),
+                Scope::AllJobs => &coordinator.jobs,
+            };
+            for job in jobs.iter().filter(|job| job.has_started()) {
                 if !self.runs.contains_key(&job.id)
                     && let Some(inputs) = input_files(world, &job.spec)
                     && let Some(run) = expected_run(node, &job.spec, &inputs)
@@ -284,5 +374,9 @@ fn expected_run<F: FileSystem, J: JobSet>(
         Computation::new(&*job, spec).run_sequentially(inputs)
     };
     let file = |(reduce, content)| ExpectedFile { reduce, name: final_name(spec, reduce), content };
-    Some(ExpectedRun { files: (0..).zip(contents).map(file).collect(), counters })
+    Some(ExpectedRun {
+        folder: spec.folder(),
+        files: (0..).zip(contents).map(file).collect(),
+        counters,
+    })
 }

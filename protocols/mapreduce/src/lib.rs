@@ -40,6 +40,18 @@
 //!   therefore needs a report of each map task, even if all reduce tasks have committed.
 //! - A job can choose to skip lines that have crashed a worker twice (section 4.6).
 //!
+//! # Tasks that never succeed
+//!
+//! The paper runs a task until it completes. Hadoop gives up, and two options add its rules. With
+//! `task_timeout`, a worker ends an attempt that makes no progress. With `max_attempts`, the job
+//! fails once too many attempts of one task have *failed*, by a timeout or a crash of the user's
+//! function. An attempt that is cancelled or lost with its worker is only *killed*, which says
+//! nothing about the task and does not count.
+//!
+//! Unlike Hadoop, we have one limit for both kinds of task, and a map output that cannot be fetched
+//! does not count as a failure. A failed job keeps the parts of its output that are committed. A
+//! restarted coordinator remembers failed jobs, but counts the attempts of the others anew.
+//!
 //! # How this differs from the paper
 //!
 //! - The coordinator renames the output, so only one attempt can commit. In the paper, workers

@@ -95,7 +95,10 @@ impl<F: FileSystem, J: JobSet> Measure<MapReduce<F, J>> for TaskMeasure {
                     self.peak_running = self.peak_running.max(self.running.len());
                 }
             }
-            Observation::Delivered { item: JobEvent::Ends(_, attempt), .. } => {
+            Observation::Delivered {
+                item: JobEvent::Ends(_, attempt) | JobEvent::Fails(_, attempt),
+                ..
+            } => {
                 self.running.remove(attempt);
             }
             _ => {}

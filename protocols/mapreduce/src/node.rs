@@ -56,6 +56,10 @@ pub enum JobTimer<T> {
     Computed(AttemptId),
     /// This attempt checks its fetches for timeouts.
     FetchTimeout(AttemptId),
+    /// This attempt has made no progress for `task_timeout`.
+    TaskTimeout(AttemptId),
+    /// This attempt's function makes progress again after a pause.
+    PauseEnded(AttemptId),
 }
 
 impl<F: FileSystem, J: JobSet> Embeds<F> for MapReduce<F, J> {
@@ -138,6 +142,10 @@ impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
                 (Role::Worker(worker), JobTimer::FetchTimeout(id)) => {
                     worker.on_fetch_timeout(ctx, id);
                 }
+                (Role::Worker(worker), JobTimer::TaskTimeout(id)) => {
+                    worker.on_task_timeout(ctx, id)
+                }
+                (Role::Worker(worker), JobTimer::PauseEnded(id)) => worker.on_pause_ended(ctx, id),
                 (Role::Coordinator(_), _) | (Role::Worker(_), JobTimer::Files(_)) => {
                     unreachable!("this role does not set this timer")
                 }
@@ -175,6 +183,8 @@ impl<F: FileSystem, J: JobSet> Node for MapReduce<F, J> {
             JobTimer::Heartbeat => "heartbeat".to_owned(),
             JobTimer::Computed(attempt) => format!("computation of {attempt}"),
             JobTimer::FetchTimeout(attempt) => format!("fetch timeout of {attempt}"),
+            JobTimer::TaskTimeout(attempt) => format!("task timeout of {attempt}"),
+            JobTimer::PauseEnded(attempt) => format!("pause of {attempt}"),
         }
     }
 }

@@ -29,6 +29,16 @@ options! {
         /// `null` disables backups.
         #[range("1ns..1000h", usual = "500ms..10min")]
         pub backup_after: Option<Nanos> = Some(Nanos::from_secs(10)),
+        /// How long an attempt may make no progress before its worker ends it as failed: 10 minutes
+        /// in Hadoop. Reading a line, emitting, counting and waiting for map output are progress.
+        /// By default, attempts never time out.
+        #[range("1ns..1000h", usual = "1s..1h")]
+        pub task_timeout: Option<Nanos> = None,
+        /// A job fails once this number of attempts of one task have timed out or crashed: 4 in
+        /// Hadoop. Attempts that are cancelled, or lost with their worker, do not count. By
+        /// default, jobs never fail.
+        #[range("1..1000000", usual = "1..10")]
+        pub max_attempts: Option<u32> = None,
         /// The share of map tasks that must finish before reduce tasks start: 100% in the MIT lab.
         #[range("0%..100%", usual = "0%..100%")]
         pub reduce_after: Probability = Probability::ALWAYS,
@@ -39,6 +49,11 @@ options! {
         /// together. Ignored once all map tasks have finished.
         #[range("1..1000000", usual = "1..1000")]
         pub fetch_batch: u32 = 1,
+        /// A reply to a fetch ends with the map output that reaches this size, and the reduce task
+        /// asks again for the rest. The reply should arrive within `fetch_timeout`, because three
+        /// timeouts in a row make the map tasks run again.
+        #[range("1B..1024GiB", usual = "256B..256MiB")]
+        pub fetch_size: Size = Size(16 << 20),
         /// How long a reduce task waits before it retries a fetch. After six retries, the wait
         /// doubles each time.
         #[range("1ns..1000h", usual = "100ms..5min")]

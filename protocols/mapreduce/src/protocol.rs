@@ -6,15 +6,15 @@ use seedbed_common::generate::{Declaration, between, json, one_of};
 use seedbed_common::parts::heartbeat::check_interval;
 use seedbed_common::parts::heartbeat::check_margin;
 use seedbed_common::{
-    Backlog, CLIENTS_FINISHED, Circumstance, Contract, Exemption, FileRange, Flow, HostInfo,
-    InitialFile, InputFile, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    Status, Waiver, default_contract,
+    Backlog, CLIENTS_FINISHED, Circumstance, Contract, Exemption, FileRange, Flow, Guarantee,
+    HostInfo, InitialFile, InputFile, OptionsError, Picture, Properties, Protocol, ProtocolInfo,
+    RoleKind, Status, Waiver, default_contract,
 };
 use seedbed_services::files::{self, FileSystem};
+use seedbed_services::jobs::{JOBS_ENDED, JOBS_OVER};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
 
 use crate::bugs::BUGS;
-use crate::coordinator::Coordinator;
 use crate::defaults::scenario_defaults;
 use crate::jobs::JobSet;
 use crate::message::FILES;
@@ -60,10 +60,15 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     fn properties(params: &Self::Params) -> Properties<Self> {
         let file_params = F::embedded_params(&params.files, COORDINATOR);
         let files = F::properties(&file_params).lift(FILES, MapReduce::files);
-        let mut invariants = invariants::all();
+        let mut invariants = invariants::all(params.max_attempts.is_some());
         invariants.extend(files.invariants);
         let mut milestones = vec![
             Milestone::reported("attempt-lost", "a worker has failed while it ran a task"),
+            Milestone::reported(
+                "attempt-timed-out",
+                "an attempt has made no progress for too long",
+            ),
+            Milestone::reported("job-failed", "a task has used up its attempts"),
             Milestone::reported("backup-started", "a slow task has got a backup attempt"),
             Milestone::reported("job-resumed", "a restarted coordinator has resumed a job"),
             invariants::output_compared(),
@@ -93,17 +98,28 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             let reason = "without backup tasks, a worker with a hung disk keeps its task for ever";
             waivers.push(Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::CoreOnly));
         }
+        let mut guarantees = Guarantee::all([JOBS_OVER]);
+        // Any attempt can time out or crash, if only because its host is slow. The invariant
+        // `failures-justified` checks that enough of them have.
+        if params.max_attempts.is_some() {
+            guarantees.push(Guarantee::new(JOBS_ENDED));
+            waivers.push(Waiver::new(JOBS_OVER, "with `max_attempts`, a job may fail"));
+        }
+        // A hung attempt times out, and its task may then avoid the only free worker for as long.
+        let retry_after = 2 * params.task_timeout.unwrap_or_default().duration();
         let backup_after = params.backup_after.unwrap_or_default().duration();
         Contract {
             tolerance: files.tolerance,
+            guarantees,
             waivers,
             beyond_tolerance: files.beyond_tolerance,
             suitable_options: margin
                 .and(check_slots(params.map_slots, "map_slots"))
                 .and(check_slots(params.reduce_slots, "reduce_slots"))
+                .and(check_attempts_limited(params))
                 .and(files.suitable_options.map_err(|error| error.inside("files"))),
             // The time to detect failed or hung workers. The tasks report their own progress.
-            completion_time: (files.completion_time + detection).max(backup_after),
+            completion_time: (files.completion_time + detection).max(backup_after).max(retry_after),
             ..default_contract::<Self>(hosts)
         }
     }
@@ -185,8 +201,16 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
     }
 
     fn backlogs(world: &View<'_, Self>) -> Vec<Backlog> {
-        let coordinators = world.nodes().filter_map(|(_, node)| node.coordinator());
-        coordinators.flat_map(Coordinator::backlogs).collect()
+        let mut backlogs = Vec::new();
+        for (_, node) in world.nodes() {
+            if let Some(coordinator) = node.coordinator() {
+                backlogs.extend(coordinator.backlogs(node.params.max_attempts));
+            }
+            if let Some(worker) = node.worker() {
+                backlogs.extend(worker.backlogs());
+            }
+        }
+        backlogs
     }
 
     fn generated_fields(_: &Self::Params) -> Declaration {
@@ -200,9 +224,13 @@ impl<F: FileSystem, J: JobSet> Protocol for MapReduce<F, J> {
             // Each output gets its own fetch, so a late reply can meet the next one.
             json!({ "backup_after": null, "reduce_after": "0%", "fetch_batch": 1 }),
         ]);
+        // A failed job has less output to check, so most seeds never give up.
+        let mut limits = vec![json!({ "task_timeout": null, "max_attempts": null }); 6];
+        limits.push(json!({ "task_timeout": between("1s", "20s"), "max_attempts": between(1, 4) }));
         let cluster = Declaration::new()
             .params(json!({ "map_rate": rate, "reduce_rate": rate }))
             .params(scheduling)
+            .params(one_of(limits))
             .mixable_options(MIXABLE_OPTIONS)
             // With few workers, no other slot hides one that is blocked.
             .nodes(json!({ COORDINATOR: 1, WORKER: one_of([1, 2, 3, 3, 4, 5]) }))
@@ -221,6 +249,14 @@ impl<F: FileSystem, J: JobSet> MapReduce<F, J> {
 fn check_slots(slots: u32, option: &str) -> Result<(), OptionsError> {
     if slots == 0 {
         return Err(OptionsError::new(option, "no job ends unless some worker has such a slot"));
+    }
+    Ok(())
+}
+
+fn check_attempts_limited<F>(params: &MapReduceParams<F>) -> Result<(), OptionsError> {
+    if params.task_timeout.is_some() && params.max_attempts.is_none() {
+        let problem = "a task that always times out would run for ever: set `max_attempts` too";
+        return Err(OptionsError::new("task_timeout", problem));
     }
     Ok(())
 }

@@ -7,15 +7,15 @@
 //!
 //! | [`JobOp`] | [`JobRet`] | in scripts |
 //! |---|---|---|
-//! | `Run` | `Over`, once all of the job's output exists | a [`JobSpec`]: `{"run": "grep"}` |
-//! | `Wait` | `Idle`, once all submitted jobs have finished | `"wait"` |
+//! | `Run` | `Over`, once all output exists, or `Failed` | a [`JobSpec`]: `{"run": "grep"}` |
+//! | `Wait` | `Idle`, once all submitted jobs have ended | `"wait"` |
 //!
 //! Clients ask the presumed leader. Other hosts name it with `ctx.try_elsewhere`.
 //!
 //! # Delivered items
 //!
-//! A host delivers a [`JobEvent`] when one of its task attempts starts, finishes or becomes part
-//! of the output. The history check does not need these items. The invariants and measures of
+//! A host delivers a [`JobEvent`] when one of its task attempts starts, finishes, fails or becomes
+//! part of the output. The history checks do not need these items. The invariants and measures of
 //! MapReduce read them.
 //!
 //! # Retries
@@ -39,8 +39,10 @@
 //! | name | demands |
 //! |---|---|
 //! | `jobs-over` | Every job is reported as finished, unless another job has its folder. |
+//! | `jobs-ended` | The same, but a job may also be reported as failed. |
 //!
-//! The check does not look at the output. A protocol checks that with an invariant of its own.
+//! A protocol guarantees `jobs-over`, unless its options let it give up a job. The checks look
+//! neither at the output nor at the reason for a failure. A protocol does that with invariants.
 //!
 //! # Offered by
 //!
@@ -54,7 +56,7 @@ use seedbed_checkers::{Explanation, Outcome, Verdict};
 use seedbed_common::units::{Nanos, Probability, Size};
 use seedbed_common::{
     CheckKind, HistoryMeasure, HistoryRecord, OptionsError, TestableService, WorkloadKind,
-    WorkloadPlan, checker_history, options, parse_options,
+    WorkloadPlan, checker_history, options, parse_options, words,
 };
 use seedbed_interface::ranges::invalid;
 use seedbed_sim::{
@@ -78,9 +80,9 @@ pub struct Jobs<P>(PhantomData<P>);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum JobOp {
-    /// Run this job and reply when it has finished.
+    /// Run this job and reply when it has finished or failed.
     Run(Box<JobSpec>),
-    /// Reply when all submitted jobs have finished.
+    /// Reply when all submitted jobs have finished or failed.
     Wait,
 }
 
@@ -115,7 +117,31 @@ pub enum JobRet {
     Over(VecMap<String, u64>),
     /// No job is left.
     Idle,
+    /// The job was given up. Some parts of its output may exist.
+    Failed(JobFailure),
 }
+
+/// The reason why a job was given up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobFailure {
+    /// The task that has failed too often.
+    pub task: Task,
+    /// The number of its failed attempts.
+    pub attempts: u32,
+}
+
+impl fmt::Display for JobFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let attempts = words::count(self.attempts, "failed attempt", "failed attempts");
+        write!(f, "{attempts} of {}", self.task)
+    }
+}
+
+/// The check that every job is reported as finished.
+pub const JOBS_OVER: &str = "jobs-over";
+
+/// The check that every job is reported as finished or as failed.
+pub const JOBS_ENDED: &str = "jobs-ended";
 
 /// An event in the progress of a job. The host where the event happens delivers it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,6 +153,9 @@ pub enum JobEvent {
     Ends(Task, AttemptId),
     /// The result of this reduce attempt is now part of the output.
     Committed(Task, AttemptId),
+    /// A task attempt has timed out or crashed. One that is cancelled, or lost with its host, has
+    /// not failed.
+    Fails(Task, AttemptId),
 }
 
 /// The format in traces: `map 2 of job 0 as started (attempt 9)`.
@@ -136,6 +165,7 @@ impl fmt::Display for JobEvent {
             JobEvent::Begins(task, attempt) => (task, attempt, "started"),
             JobEvent::Ends(task, attempt) => (task, attempt, "finished"),
             JobEvent::Committed(task, attempt) => (task, attempt, "committed"),
+            JobEvent::Fails(task, attempt) => (task, attempt, "failed"),
         };
         write!(f, "{task} as {stage} ({attempt})")
     }
@@ -248,6 +278,7 @@ impl fmt::Display for JobRet {
                 Ok(())
             }
             JobRet::Idle => f.write_str("no job is left"),
+            JobRet::Failed(failure) => write!(f, "failed after {failure}"),
         }
     }
 }
@@ -296,11 +327,23 @@ impl<P: Programs> TestableService for Jobs<P> {
     }
 
     fn checks() -> Vec<CheckKind<Self>> {
-        vec![CheckKind::new(
-            "jobs-over",
-            "every job is reported to its client as finished",
-            jobs_over::<P>,
-        )]
+        vec![
+            CheckKind::new(
+                JOBS_OVER,
+                "every job is reported to its client as finished",
+                jobs_over::<P>,
+            ),
+            CheckKind::new(
+                JOBS_ENDED,
+                "every job is reported to its client as finished or as failed",
+                |records| every_job_answered::<P>(JOBS_ENDED, records),
+            ),
+        ]
+    }
+
+    /// `jobs-over` implies the other check.
+    fn guarantees() -> Vec<&'static str> {
+        vec![JOBS_OVER]
     }
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
@@ -419,6 +462,22 @@ impl<P: Programs> Workload<Jobs<P>> for SeriesSubmitter {
 
 fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
     let history = checker_history::<Jobs<P>>(records);
+    for (id, operation) in history.iter() {
+        if let (JobOp::Run(spec), Outcome::Ok(JobRet::Failed(failure))) =
+            (&operation.op, &operation.outcome)
+        {
+            let summary = format!("job `{}` was given up after {failure}", spec.run);
+            return Verdict::Fail(Explanation::new(JOBS_OVER, summary, &history, [id]));
+        }
+    }
+    every_job_answered::<P>(JOBS_OVER, records)
+}
+
+fn every_job_answered<P: Programs>(
+    check: &'static str,
+    records: &[HistoryRecord<Jobs<P>>],
+) -> Verdict {
+    let history = checker_history::<Jobs<P>>(records);
     let has_rival = |spec: &JobSpec| {
         history.iter().any(|(_, other)| match (&other.op, &other.outcome) {
             (JobOp::Run(rival), Outcome::Ok(_)) => {
@@ -433,14 +492,14 @@ fn jobs_over<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Verdict {
             has_job = true;
             if !matches!(operation.outcome, Outcome::Ok(_)) && !has_rival(spec) {
                 let summary = format!("job `{}` was never reported as finished", spec.run);
-                return Verdict::Fail(Explanation::new("jobs-over", summary, &history, [id]));
+                return Verdict::Fail(Explanation::new(check, summary, &history, [id]));
             }
         }
     }
     if has_job {
         Verdict::Pass
     } else {
-        Verdict::nothing_to_check("jobs-over: no job was submitted".to_owned())
+        Verdict::nothing_to_check(format!("{check}: no job was submitted"))
     }
 }
 
@@ -453,6 +512,8 @@ fn slowest<P: Programs>(records: &[HistoryRecord<Jobs<P>>]) -> Option<f64> {
             HistoryEvent::Invoke { op: JobOp::Run(_), .. } => {
                 since.insert(record.op, record.time);
             }
+            // A job that fails early must not look fast.
+            HistoryEvent::Ok(JobRet::Failed(_)) => return Some(f64::INFINITY),
             HistoryEvent::Ok(_) => {
                 if let Some(since) = since.remove(&record.op) {
                     slowest = slowest.max(Some((record.time - since).as_nanos() as u64));

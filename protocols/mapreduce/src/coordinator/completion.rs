@@ -42,6 +42,7 @@ impl Coordinator {
         }
 
         ctx.send(worker, JobMessage::CompletionAck(attempt));
+        self.confirm_attempt(ctx, worker, attempt);
         // A worker that can only send repeats its report for ever, so a repeat proves nothing.
         if self.workers.get(&worker).is_some_and(|state| state.attempts.contains_key(&attempt)) {
             self.set_suspect(worker, false);
@@ -220,14 +221,18 @@ impl Coordinator {
     ) -> DiskResult {
         let job = &mut self.jobs[task.job as usize];
         planted!(ctx, DirectOutput => let ret = FileRet::Done);
-        if ret != FileRet::Done {
+        if ret == FileRet::Done {
+            let other_attempts = job.reduces.complete(task.number);
+            ctx.deliver(JobEvent::Committed(task, attempt));
+            self.cancel_attempts(ctx, task, other_attempts);
+        } else {
             // Neither the temporary nor the final file exists, so the task must run again.
             job.reduces.reset(task.number);
-            return Ok(());
         }
-        let other_attempts = job.reduces.complete(task.number);
-        ctx.deliver(JobEvent::Committed(task, attempt));
-        self.cancel_attempts(ctx, task, other_attempts);
+        // The job has failed during the rename.
+        if self.jobs[task.job as usize].has_failed() {
+            self.remove_temporaries(ctx, task.job);
+        }
         self.finish_job_if_complete(ctx, task.job)
     }
 }

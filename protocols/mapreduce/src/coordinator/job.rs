@@ -1,7 +1,7 @@
 //! The state of a submitted job.
 
 use seedbed_services::files::ListedFile;
-use seedbed_services::jobs::{JobSpec, TaskKind};
+use seedbed_services::jobs::{JobFailure, JobRet, JobSpec, TaskKind};
 use seedbed_sim::{NodeId, OpId, VecMap};
 use serde::Serialize;
 
@@ -38,7 +38,7 @@ pub(crate) struct JobState {
     pub(super) recovered_choices: VecMap<u32, CommitChoice>,
 }
 
-/// A job passes through these stages in order.
+/// A job passes through these stages in order, and ends in one of the last two.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum JobStage {
@@ -50,6 +50,8 @@ pub(super) enum JobStage {
     Running,
     /// All output is committed.
     Finished { counters: Counters },
+    /// A task has used up its attempts.
+    Failed { failure: JobFailure },
 }
 
 #[derive(Debug, Serialize)]
@@ -78,7 +80,7 @@ impl JobState {
 
     /// False while the job is queued or its input is being looked up.
     pub(crate) fn has_started(&self) -> bool {
-        self.is_running() || self.is_finished()
+        self.is_running() || self.has_ended()
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -87,6 +89,23 @@ impl JobState {
 
     pub(crate) fn is_finished(&self) -> bool {
         matches!(self.stage, JobStage::Finished { .. })
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.stage, JobStage::Failed { .. })
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.is_finished() || self.has_failed()
+    }
+
+    /// The reply to its client, once the job has ended.
+    pub(super) fn reply(&self) -> Option<JobRet> {
+        match &self.stage {
+            JobStage::Finished { counters } => Some(JobRet::Over(counters.clone())),
+            JobStage::Failed { failure } => Some(JobRet::Failed(*failure)),
+            JobStage::Queued | JobStage::FindingInputs { .. } | JobStage::Running => None,
+        }
     }
 
     /// The tasks of one kind, or `None` if the job is not running.

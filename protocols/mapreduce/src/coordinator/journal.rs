@@ -5,7 +5,7 @@
 
 use seedbed_common::parts::journal;
 use seedbed_common::planted;
-use seedbed_services::jobs::JobSpec;
+use seedbed_services::jobs::{JobFailure, JobSpec};
 use seedbed_sim::{DiskResult, NodeId, OpId};
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +24,8 @@ pub(super) enum JournalEntry {
     Chosen(CommitChoice),
     /// The job finished, and its client may have been notified.
     Finished { job: u32, counters: Counters },
+    /// The job was given up, and its client may have been notified.
+    Failed(JobFailure),
 }
 
 /// The reduce attempt whose output becomes the task's output.
@@ -57,6 +59,9 @@ pub(super) fn recover_jobs<S: Setup>(ctx: &mut Ctx<'_, '_, S>) -> DiskResult<Vec
             }
             JournalEntry::Finished { job, counters } => {
                 jobs[job as usize].stage = JobStage::Finished { counters };
+            }
+            JournalEntry::Failed(failure) => {
+                jobs[failure.task.job as usize].stage = JobStage::Failed { failure };
             }
         }
     }

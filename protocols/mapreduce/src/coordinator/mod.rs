@@ -7,15 +7,19 @@
 //! | `scheduling` | which task a worker gets; locality and backup tasks | 3.1, 3.4, 3.6 |
 //! | `completion` | completed attempts, and the commit of output | 3.3 |
 //! | `workers` | heartbeats, failed workers and bad lines | 3.3, 4.6 |
+//! | `failures` | failed attempts and failed jobs, as in Hadoop | |
 //! | `job`, `tasks` | the state of jobs and tasks | 3.2 |
 //! | `journal` | the state that survives a restart | |
 
 mod completion;
+mod failures;
 mod job;
 mod journal;
 mod scheduling;
 mod tasks;
 mod workers;
+
+use std::collections::BTreeMap;
 
 use seedbed_common::{Backlog, Picture, planted, words};
 use seedbed_services::files::{FileOp, FileRet, INPUT, ListedFile};
@@ -41,8 +45,14 @@ pub(crate) struct Coordinator {
     attempt_count: u32,
     /// The live workers.
     workers: VecMap<NodeId, WorkerState>,
-    /// Indexed by job number. Invariant: only the first unfinished job has left the queue.
+    /// Indexed by job number. Invariant: jobs start and end in order, one at a time.
     pub(crate) jobs: Vec<JobState>,
+    /// The number of the job that each client operation has submitted.
+    #[serde(skip)]
+    job_by_operation: BTreeMap<OpId, u32>,
+    /// The number of a job that writes to each folder. All such jobs are equal.
+    #[serde(skip)]
+    job_by_folder: BTreeMap<String, u32>,
     /// The client operations that wait for all jobs to finish. Invariant: it is empty if they have.
     waiting_for_idle: Vec<OpId>,
 }
@@ -59,6 +69,8 @@ impl Coordinator {
             incarnation: ctx.incarnation(),
             attempt_count: 0,
             workers: VecMap::new(),
+            job_by_operation: jobs.iter().map(|job| (job.id, job.number)).collect(),
+            job_by_folder: jobs.iter().map(|job| (job.spec.folder(), job.number)).collect(),
             jobs,
             waiting_for_idle: Vec::new(),
         };
@@ -79,16 +91,24 @@ impl Coordinator {
         coordinator
     }
 
-    /// The number of unfinished tasks in each job.
-    pub(crate) fn backlogs(&self) -> impl Iterator<Item = Backlog> {
-        self.jobs.iter().map(|job| {
-            let tasks = job.maps.count() + job.reduces.count();
-            let completed = job.maps.completed_count + job.reduces.completed_count;
-            Backlog {
-                name: format!("the unfinished tasks of job {}", job.number),
-                remaining: u64::from(tasks.saturating_sub(completed)),
-            }
-        })
+    /// The unfinished tasks of the running job, and the failures that they have left. A failure is
+    /// progress too, because it brings the end of the job nearer.
+    pub(crate) fn backlogs(&self, max_attempts: Option<u32>) -> Vec<Backlog> {
+        let Some(job) = self.jobs.get(self.ended_count()) else { return Vec::new() };
+        let tasks = job.maps.count() + job.reduces.count();
+        let completed = job.maps.completed_count + job.reduces.completed_count;
+        let mut backlogs = vec![Backlog {
+            name: format!("the unfinished tasks of job {}", job.number),
+            remaining: u64::from(tasks.saturating_sub(completed)),
+        }];
+        if let Some(limit) = max_attempts {
+            let failures = job.maps.failure_count() + job.reduces.failure_count();
+            backlogs.push(Backlog {
+                name: format!("the attempts that may still fail in job {}", job.number),
+                remaining: u64::from(tasks) * u64::from(limit) - failures,
+            });
+        }
+        backlogs
     }
 
     pub(crate) fn on_message<S: Setup>(
@@ -100,6 +120,7 @@ impl Coordinator {
         match message {
             JobMessage::Heartbeat(heartbeat) => self.on_heartbeat(ctx, from, *heartbeat),
             JobMessage::Completion(completion) => self.on_completion(ctx, from, *completion)?,
+            JobMessage::AttemptFailed(failure) => self.on_attempt_failed(ctx, from, failure)?,
             JobMessage::LastGasp { task, line } => self.on_last_gasp(task, line),
             JobMessage::FetchFailed { task, worker } => self.on_output_lost(ctx, task, worker),
             // These are meant for workers or the file system.
@@ -175,9 +196,19 @@ impl Coordinator {
         Ok(())
     }
 
-    /// The first unfinished job. Jobs run one at a time.
+    /// The first job that has not ended. Jobs run one at a time.
     pub(crate) fn current_job(&mut self) -> Option<&mut JobState> {
-        self.jobs.iter_mut().find(|job| !job.is_finished())
+        let number = self.ended_count();
+        self.jobs.get_mut(number)
+    }
+
+    fn ended_count(&self) -> usize {
+        self.jobs.partition_point(JobState::has_ended)
+    }
+
+    /// The job that a client operation has submitted.
+    pub(crate) fn job_of(&self, id: OpId) -> Option<&JobState> {
+        self.job_by_operation.get(&id).map(|number| &self.jobs[*number as usize])
     }
 
     /// Draws the tasks of the latest job that has started.
@@ -198,18 +229,17 @@ impl Coordinator {
         spec: JobSpec,
     ) -> DiskResult {
         // A client repeats its request with the same id, which must not run the job again.
-        if let Some(job) = self.jobs.iter_mut().find(|job| job.id == id) {
-            match &job.stage {
-                JobStage::Finished { counters } => ctx.reply(id, JobRet::Over(counters.clone())),
-                JobStage::Queued | JobStage::FindingInputs { .. } | JobStage::Running => {
-                    job.client_is_waiting = true;
-                }
+        if let Some(number) = self.job_by_operation.get(&id) {
+            let job = &mut self.jobs[*number as usize];
+            match job.reply() {
+                Some(ret) => ctx.reply(id, ret),
+                None => job.client_is_waiting = true,
             }
             return Ok(());
         }
         // Two different jobs in one folder would mix their parts.
-        let is_folder_taken =
-            self.jobs.iter().any(|job| job.spec != spec && job.spec.folder() == spec.folder());
+        let owner = self.job_by_folder.get(&spec.folder());
+        let is_folder_taken = owner.is_some_and(|owner| self.jobs[*owner as usize].spec != spec);
         let is_known = Program::find::<S::Jobs, _>(&spec, ctx.params).is_some();
         if !is_known || spec.reduces == 0 || is_folder_taken {
             ctx.reject(id);
@@ -218,6 +248,8 @@ impl Coordinator {
         journal::persist(ctx, &JournalEntry::Submitted { id, spec: spec.clone() })?;
         let mut job = JobState::new(self.jobs.len() as u32, id, spec);
         job.client_is_waiting = true;
+        self.job_by_operation.insert(id, job.number);
+        self.job_by_folder.insert(job.spec.folder(), job.number);
         self.jobs.push(job);
         self.start_next_job(ctx);
         Ok(())
@@ -271,7 +303,8 @@ impl Coordinator {
     fn run_job_if_ready<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, number: u32) {
         let job = &mut self.jobs[number as usize];
         let JobStage::FindingInputs { inputs } = &mut job.stage else { return };
-        if job.spec.split.is_some() && inputs.iter().any(|input| input.len.is_none()) {
+        // The lengths arrive roughly in order, so a search from the end is short.
+        if job.spec.split.is_some() && inputs.iter().rev().any(|input| input.len.is_none()) {
             return;
         }
         let inputs = std::mem::take(inputs);
@@ -295,7 +328,7 @@ impl Coordinator {
         number: u32,
     ) -> DiskResult {
         let job = &mut self.jobs[number as usize];
-        if job.is_finished() || !job.reduces.are_all_completed() {
+        if job.has_ended() || !job.reduces.are_all_completed() {
             return Ok(());
         }
         assert!(job.is_running(), "job {number} must have run before it finishes");
@@ -314,14 +347,20 @@ impl Coordinator {
         // The client may use the output from now on, so a restart must not run the job again.
         let counters = job.sum_counters();
         journal::persist(ctx, &JournalEntry::Finished { job: number, counters: counters.clone() })?;
+        self.end_job(ctx, number, JobStage::Finished { counters });
+        Ok(())
+    }
+
+    /// Tells the clients how a job has ended, and starts the next one. The journal must have the
+    /// outcome already.
+    fn end_job<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, number: u32, outcome: JobStage) {
+        let job = &mut self.jobs[number as usize];
+        job.stage = outcome;
         if job.client_is_waiting {
             job.client_is_waiting = false;
-            ctx.reply(job.id, JobRet::Over(counters.clone()));
+            ctx.reply(job.id, job.reply().expect("the job has ended"));
         }
-        job.stage = JobStage::Finished { counters };
-
-        // The attempts that did not commit have left temporary files.
-        ctx.request_file_op(FilePurpose::ListTemporaries, FileOp::List(temporary_folder(number)));
+        self.remove_temporaries(ctx, number);
         if self.current_job().is_none() {
             for id in std::mem::take(&mut self.waiting_for_idle) {
                 ctx.reply(id, JobRet::Idle);
@@ -332,6 +371,16 @@ impl Coordinator {
             self.waiting_for_idle.is_empty() || self.current_job().is_some(),
             "clients wait only while a job is unfinished"
         );
-        Ok(())
+    }
+
+    /// The attempts that did not commit have left temporary files. A failed job may still be
+    /// renaming one. If that file were removed, a late copy of a write could create a part of it
+    /// again, and the rename would publish that part.
+    fn remove_temporaries<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>, number: u32) {
+        let job = &self.jobs[number as usize];
+        if job.is_finished() || !job.reduces.is_committing() {
+            let list = FileOp::List(temporary_folder(number));
+            ctx.request_file_op(FilePurpose::ListTemporaries, list);
+        }
     }
 }

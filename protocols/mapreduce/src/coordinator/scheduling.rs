@@ -62,11 +62,11 @@ impl Coordinator {
         let job = self.current_job().filter(|job| job.is_running())?;
 
         // Map tasks go first, because every reduce task needs the output of all of them.
-        if has_map_slot && let Some(number) = job.pick_idle_map(worker) {
+        if has_map_slot && let Some(number) = job.pick_idle_map(worker, now) {
             return Some(job.task(TaskKind::Map, number));
         }
         let may_reduce = has_reduce_slot && job.has_mapped_share(params.reduce_after);
-        if may_reduce && let Some(number) = job.reduces.first_idle() {
+        if may_reduce && let Some(number) = job.reduces.first_idle(worker, now) {
             return Some(job.task(TaskKind::Reduce, number));
         }
 
@@ -94,7 +94,7 @@ impl Coordinator {
         let tasks = job.tasks(task.kind).expect("only a running job has attempts");
         tasks.add_attempt(task.number, PlacedAttempt { attempt, worker }, now);
         let state = self.workers.get_mut(&worker).expect("only a live worker has attempts");
-        state.attempts.insert(attempt, AssignedTask { task, since: now });
+        state.attempts.insert(attempt, AssignedTask { task, since: now, is_confirmed: false });
     }
 
     /// The inverse of `track_attempt`. Without other attempts or a result, the task is idle again.
@@ -115,15 +115,15 @@ impl JobState {
 
     /// Section 3.4: a map task preferably runs where its input is stored, so that reading it takes
     /// no network bandwidth.
-    fn pick_idle_map(&mut self, worker: NodeId) -> Option<u32> {
+    fn pick_idle_map(&mut self, worker: NodeId, now: Duration) -> Option<u32> {
         if let Some(local_maps) = self.local_maps.get_mut(&worker) {
             while let Some(number) = local_maps.pop() {
-                if self.maps.is_idle(number) {
+                if self.maps.is_idle(number) && !self.maps.avoids(number, worker, now) {
                     return Some(number);
                 }
             }
         }
-        self.maps.first_idle()
+        self.maps.first_idle(worker, now)
     }
 
     /// Whether at least this share of the map tasks has completed. Reduce tasks that start before

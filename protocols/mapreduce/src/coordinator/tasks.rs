@@ -7,6 +7,7 @@
 //! A map task completes as soon as its result is chosen. A reduce task completes when the chosen
 //! output has been renamed. A task that loses its attempts or its result is idle again.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use seedbed_common::{Picture, Tile, words};
@@ -22,7 +23,7 @@ pub(crate) struct Tasks {
     /// Indexed by task number.
     tasks: Vec<TaskState>,
     /// Invariant: the tasks with neither an attempt nor a result.
-    idle: VecSet<u32>,
+    idle: BTreeSet<u32>,
     /// Invariant: the tasks with an attempt. The one whose latest attempt is oldest comes first.
     #[serde(skip)]
     in_progress: VecSet<StartedTask>,
@@ -54,6 +55,12 @@ struct TaskState {
     unreachable: VecSet<AttemptId>,
     /// How often each input line has crashed a worker, by the line's offset.
     crashes_by_line: VecMap<u64, u32>,
+    /// The attempts that have timed out or crashed.
+    #[serde(skip)]
+    failed: VecSet<AttemptId>,
+    /// The workers on which the task has timed out, and until when they do not get it again.
+    #[serde(skip)]
+    avoided: VecMap<NodeId, Duration>,
 }
 
 /// An attempt, and the worker that runs it.
@@ -93,8 +100,23 @@ impl Tasks {
         self.idle.contains(&number)
     }
 
-    pub(super) fn first_idle(&self) -> Option<u32> {
-        self.idle.first().copied()
+    /// The first idle task that does not avoid `worker`.
+    pub(super) fn first_idle(&self, worker: NodeId, now: Duration) -> Option<u32> {
+        self.idle.iter().copied().find(|number| !self.avoids(*number, worker, now))
+    }
+
+    pub(super) fn avoids(&self, number: u32, worker: NodeId, now: Duration) -> bool {
+        self.tasks[number as usize].avoided.get(&worker).is_some_and(|until| now < *until)
+    }
+
+    /// The number of failed attempts of all tasks.
+    pub(super) fn failure_count(&self) -> u64 {
+        self.tasks.iter().map(|task| task.failed.len() as u64).sum()
+    }
+
+    /// Whether a task has a result whose output is still being renamed.
+    pub(super) fn is_committing(&self) -> bool {
+        self.tasks.iter().any(|task| task.result.is_some() && !task.is_completed)
     }
 
     pub(crate) fn has_result(&self, number: u32) -> bool {
@@ -128,7 +150,7 @@ impl Tasks {
             .iter()
             .take_while(|task| now.saturating_sub(task.last_start) >= min_age)
             .map(|task| task.number)
-            .find(|number| !runs_on_worker(*number))
+            .find(|number| !runs_on_worker(*number) && !self.avoids(*number, worker, now))
     }
 
     /// The offsets of the input lines that have crashed a worker at least `min_crashes` times.
@@ -236,6 +258,28 @@ impl Tasks {
 
     pub(super) fn record_crash(&mut self, number: u32, line: u64) {
         *self.tasks[number as usize].crashes_by_line.entry(line).or_default() += 1;
+    }
+
+    /// Returns the number of the task's failed attempts. A repeated report counts once.
+    pub(super) fn record_failure(&mut self, number: u32, attempt: AttemptId) -> u32 {
+        let failed = &mut self.tasks[number as usize].failed;
+        failed.insert(attempt);
+        failed.len() as u32
+    }
+
+    /// Keeps a task from `worker` for a while, unless it has timed out on all `live_workers`.
+    pub(super) fn avoid_worker(
+        &mut self,
+        number: u32,
+        worker: NodeId,
+        until: Duration,
+        mut live_workers: impl Iterator<Item = NodeId>,
+    ) {
+        let avoided = &mut self.tasks[number as usize].avoided;
+        avoided.insert(worker, until);
+        if live_workers.all(|live| avoided.contains_key(&live)) {
+            avoided.clear();
+        }
     }
 
     /// The scheduler finds tasks only through `idle` and `in_progress`. If both miss an unfinished

@@ -13,7 +13,7 @@ use crate::context::{Ctx, Setup};
 use crate::message::{Heartbeat, JobMessage, LocationCursor, RunningAttempt};
 use crate::node::JobTimer;
 
-/// A worker has this number of heartbeat intervals to report a new attempt.
+/// A worker has at least this number of heartbeat intervals to report a new attempt.
 const HEARTBEATS_TO_CONFIRM: u32 = 2;
 
 /// The coordinator's view of a worker.
@@ -26,12 +26,21 @@ pub(super) struct WorkerState {
     pub(super) known_locations: Option<LocationCursor>,
     /// Whether it has lost an assignment or a map output since it last completed a task.
     pub(super) is_suspect: bool,
+    /// When the attempts were assigned that were given up lately before any report of them.
+    #[serde(skip)]
+    presumed_lost: VecMap<AttemptId, Duration>,
+    /// How long the latest of those attempts took to be reported after all.
+    #[serde(skip)]
+    late_confirmation: Duration,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct AssignedTask {
     pub(super) task: Task,
     pub(super) since: Duration,
+    /// Whether the worker has reported the attempt.
+    #[serde(skip)]
+    pub(super) is_confirmed: bool,
 }
 
 impl WorkerState {
@@ -65,6 +74,8 @@ impl Coordinator {
             attempts: VecMap::new(),
             known_locations: None,
             is_suspect: false,
+            presumed_lost: VecMap::new(),
+            late_confirmation: Duration::ZERO,
         });
         assert_eq!(state.incarnation, incarnation, "a restarted worker keeps no earlier state");
         assert!(state.last_heartbeat <= now, "the time of the last heartbeat never decreases");
@@ -73,12 +84,15 @@ impl Coordinator {
             state.known_locations = heartbeat.known_locations;
         }
 
+        for running in &heartbeat.running {
+            self.confirm_attempt(ctx, worker, running.attempt);
+        }
         self.forget_unreported_attempts(ctx, worker, &heartbeat.running);
         for running in heartbeat.running {
             self.adopt_or_cancel(ctx, worker, running);
         }
         for job in heartbeat.jobs_with_output {
-            let is_needed = self.jobs.get(job as usize).is_some_and(|job| !job.is_finished());
+            let is_needed = self.jobs.get(job as usize).is_some_and(|job| !job.has_ended());
             if !is_needed {
                 ctx.send(worker, JobMessage::DiscardJob { job });
             } else if is_new {
@@ -93,6 +107,21 @@ impl Coordinator {
         self.assign_tasks(ctx, worker);
     }
 
+    /// The worker has reported an attempt, so the assignment has reached it.
+    pub(super) fn confirm_attempt<S: Setup>(
+        &mut self,
+        ctx: &Ctx<'_, '_, S>,
+        worker: NodeId,
+        attempt: AttemptId,
+    ) {
+        let Some(state) = self.workers.get_mut(&worker) else { return };
+        if let Some(assigned) = state.attempts.get_mut(&attempt) {
+            assigned.is_confirmed = true;
+        } else if let Some(since) = state.presumed_lost.remove(&attempt) {
+            state.late_confirmation = ctx.monotonic_clock() - since;
+        }
+    }
+
     /// If a worker does not report an attempt in time, the assignment was lost.
     fn forget_unreported_attempts<S: Setup>(
         &mut self,
@@ -101,13 +130,24 @@ impl Coordinator {
         reported: &[RunningAttempt],
     ) {
         let now = ctx.monotonic_clock();
-        let time_to_confirm = HEARTBEATS_TO_CONFIRM * ctx.params.heartbeat.duration();
+        let state = self.workers.get_mut(&worker).expect("the worker has sent a heartbeat");
+        // The round trip to a distant worker may take many heartbeat intervals. With a fixed limit,
+        // each of its attempts would be replaced before its first report, and then cancelled.
+        let longest_wait = ctx.params.worker_timeout.duration();
+        let time_to_confirm = (2 * state.late_confirmation)
+            .min(longest_wait)
+            .max(HEARTBEATS_TO_CONFIRM * ctx.params.heartbeat.duration());
         planted!(ctx, NoTimeToConfirm => let time_to_confirm = Duration::ZERO);
+        state.presumed_lost.retain(|_, since| now - *since <= longest_wait);
+
         let mut lost = Vec::new();
-        for (&attempt, &AssignedTask { task, since }) in &self.workers[&worker].attempts {
+        for (&attempt, &AssignedTask { task, since, is_confirmed }) in &state.attempts {
             let is_reported = reported.iter().any(|running| running.attempt == attempt);
             if !is_reported && now - since > time_to_confirm {
                 lost.push(RunningAttempt { attempt, task });
+                if !is_confirmed {
+                    state.presumed_lost.insert(attempt, since);
+                }
             }
         }
         for RunningAttempt { attempt, task } in lost {
@@ -173,6 +213,7 @@ impl Coordinator {
         for (attempt, assigned) in state.attempts {
             ctx.reached("attempt-lost");
             self.forget_attempt(worker, attempt, assigned.task);
+            planted!(ctx, KilledCounted => self.count_killed_attempt(ctx, assigned.task, attempt));
         }
 
         // Section 3.3: so are its *completed* map tasks, because their output is on its local disk.

@@ -1,6 +1,6 @@
 //! The file server: executes each request at most once, and replies when it is durable.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use seedbed_common::Content;
@@ -19,20 +19,15 @@ pub(super) const FILE_PREFIX: &str = "files/";
 /// The path of the journal of completed requests.
 const REPLY_JOURNAL: &str = "done";
 
-/// The duplicate request cache keeps at least this number of recent requests.
-const CACHED_REPLIES: usize = 10_000;
-
 #[derive(Debug, Default, Serialize)]
 pub(super) struct FileServer {
     files: VecMap<String, Extents>,
     /// The serial number of the last write. A later write overwrites an earlier one.
     last_serial: u64,
-    /// The duplicate request cache.
+    /// The duplicate request cache. It forgets nothing, because any number of other requests may
+    /// complete while a host is cut off and waits to repeat its own.
     #[serde(skip)]
-    requests: VecMap<OpId, RequestState>,
-    /// The completed requests, oldest first, for eviction.
-    #[serde(skip)]
-    completed: VecDeque<OpId>,
+    requests: BTreeMap<OpId, RequestState>,
 }
 
 #[derive(Debug)]
@@ -112,12 +107,6 @@ impl FileServer {
 
     fn cache_reply(&mut self, id: OpId, ret: FileRet) {
         self.requests.insert(id, RequestState::Completed(ret));
-        self.completed.push_back(id);
-        if self.completed.len() > 2 * CACHED_REPLIES {
-            for oldest in self.completed.drain(..CACHED_REPLIES) {
-                self.requests.remove(&oldest);
-            }
-        }
     }
 }
 
@@ -240,6 +229,26 @@ mod tests {
 
     use super::*;
     use crate::directory::DirectoryParams;
+
+    #[test]
+    fn a_duplicate_is_recognized_after_any_number_of_other_requests() {
+        let host = NodeId::host(0);
+        let id = |number| OpId { client: host, number };
+        let mut harness = NodeHarness::<Directory>::new(host, 1, DirectoryParams::default(), 0);
+        harness.boot();
+        harness.step(|_, ctx| {
+            let mut server = FileServer::default();
+            let remove = FileOp::Remove("a".to_owned());
+            server.on_request(ctx, host, id(0), &remove).unwrap();
+            server.on_durable(ctx, host, id(0), FileRet::Done).unwrap();
+            server.on_request(ctx, host, id(1), &FileOp::Create("a".to_owned())).unwrap();
+            for number in 1..50_000 {
+                server.cache_reply(id(number), FileRet::Done);
+            }
+            server.on_request(ctx, host, id(0), &remove).unwrap();
+            assert!(server.files.contains_key("a"));
+        });
+    }
 
     #[test]
     fn a_retry_after_a_disk_error_takes_effect() {

@@ -1,4 +1,4 @@
-//! Test jobs: the programs from lab 1 of MIT 6.5840, and a job that crashes on bad lines.
+//! Test jobs: the programs from lab 1 of MIT 6.5840, and jobs that crash or stall on bad lines.
 
 use std::time::Duration;
 
@@ -176,6 +176,34 @@ impl Job for Poison {
     fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
         if line.text.contains(line.argument) {
             return out.crash();
+        }
+        WordCount.map(line, out);
+    }
+
+    fn combine(&self, word: &str, values: &[&str]) -> Option<String> {
+        WordCount.combine(word, values)
+    }
+
+    fn reduce(&self, word: &str, values: &[&str], out: &mut ReduceEmitter<'_>) {
+        WordCount.reduce(word, values, out);
+    }
+}
+
+/// A word count that is silent for a quarter of an hour on lines containing the argument.
+pub(super) struct SlowLine;
+
+impl Job for SlowLine {
+    fn name(&self) -> &'static str {
+        "slow-line"
+    }
+
+    fn about(&self) -> &'static str {
+        "like `wc`, but a line that contains the argument takes 15 minutes, without any progress"
+    }
+
+    fn map(&self, line: &Record<'_>, out: &mut MapEmitter<'_>) {
+        if line.text.contains(line.argument) {
+            out.pause(Duration::from_mins(15));
         }
         WordCount.map(line, out);
     }

@@ -154,6 +154,7 @@ impl JobSet for Standard {
             Box::new(labs::LateReduce),
             Box::new(labs::Crash),
             Box::new(labs::Poison),
+            Box::new(labs::SlowLine),
         ]
     }
 }
@@ -177,6 +178,10 @@ pub(crate) struct SideEffects {
     pub(crate) counters: Counters,
     /// The total time requested with `pause`.
     pub(crate) pause: Duration,
+    /// The longest part of `pause` without progress in between.
+    pub(crate) longest_pause: Duration,
+    /// The part of `pause` since the last progress.
+    current_pause: Duration,
     /// Whether a function called `crash`.
     pub(crate) has_crashed: bool,
     /// The random state, seeded differently for each attempt.
@@ -186,6 +191,11 @@ pub(crate) struct SideEffects {
 impl SideEffects {
     pub(crate) fn with_seed(seed: u64) -> SideEffects {
         SideEffects { random_state: seed, ..SideEffects::default() }
+    }
+
+    /// As in Hadoop, a task makes progress when it reads a record, emits one, or counts something.
+    pub(crate) fn record_progress(&mut self) {
+        self.current_pause = Duration::ZERO;
     }
 }
 
@@ -197,11 +207,16 @@ macro_rules! shared_emitter_methods {
             /// counted.
             pub fn count(&mut self, counter: &str, by: u64) {
                 *self.effects.counters.entry(counter.to_owned()).or_default() += by;
+                self.effects.record_progress();
             }
 
-            /// Adds simulated time to the task.
+            /// Adds simulated time to the task, in which it makes no progress. To survive
+            /// `task_timeout`, pause in steps and emit or count something in between.
             pub fn pause(&mut self, time: Duration) {
-                self.effects.pause += time;
+                let effects = &mut *self.effects;
+                effects.pause += time;
+                effects.current_pause += time;
+                effects.longest_pause = effects.longest_pause.max(effects.current_pause);
             }
 
             /// Crashes the worker, like a segmentation fault.
@@ -240,6 +255,7 @@ impl MapEmitter<'_> {
     /// Like [`MapEmitter::pair`], but faster, because texts need no formatting.
     pub fn text_pair(&mut self, key: &str, value: &str) {
         self.pairs.push(key, value);
+        self.effects.record_progress();
     }
 }
 
@@ -253,11 +269,13 @@ impl ReduceEmitter<'_> {
     /// Emits a line with the key and the value, separated by a space.
     pub fn line(&mut self, key: impl Display, value: impl Display) {
         let _ = writeln!(self.text, "{key} {value}");
+        self.effects.record_progress();
     }
 
     /// Emits a line unchanged.
     pub fn plain(&mut self, line: impl Display) {
         let _ = writeln!(self.text, "{line}");
+        self.effects.record_progress();
     }
 }
 

@@ -5,7 +5,10 @@ use std::fmt::{self, Display, Formatter};
 use seedbed_common::{Content, words};
 use seedbed_sim::Message;
 
-use super::{Assignment, FetchReply, Heartbeat, JobMessage, OutputLocations, TaskInput};
+use super::{
+    Assignment, FailedAttempt, FailureCause, FetchReply, Heartbeat, JobMessage, OutputLocations,
+    TaskInput,
+};
 
 impl<M: Message> Display for JobMessage<M> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -28,6 +31,10 @@ impl<M: Message> Display for JobMessage<M> {
                 write!(f, "maps {} for {}", words::bracketed(&request.maps), request.task)
             }
             Self::FetchReply(reply) => reply.fmt(f),
+            Self::AttemptFailed(FailedAttempt { attempt, task, cause }) => match cause {
+                FailureCause::Timeout => write!(f, "{task}, {attempt}, timed out"),
+                FailureCause::Crash => write!(f, "{task}, {attempt}, crashed"),
+            },
         }
     }
 }

@@ -41,7 +41,7 @@ pub enum JobMessage<M> {
     },
     /// Coordinator to worker: run an attempt of a task.
     Assignment(Box<Assignment>),
-    /// Coordinator to worker: acknowledges `Completion`.
+    /// Coordinator to worker: acknowledges `Completion` or `AttemptFailed`.
     CompletionAck(AttemptId),
     /// Coordinator to worker: cancel an attempt.
     CancelAttempt(AttemptId),
@@ -64,6 +64,8 @@ pub enum JobMessage<M> {
     FetchReply(Box<FetchReply>),
     /// A worker sends this to itself after a sync, to learn when a map output is on its disk.
     OutputSynced(AttemptId),
+    /// Worker to coordinator: an attempt has failed. It is resent until `CompletionAck` arrives.
+    AttemptFailed(FailedAttempt),
 }
 
 impl<M: Message> JobMessage<M> {
@@ -106,6 +108,22 @@ pub struct Completion {
     /// The worker's incarnation. Map output does not survive a restart.
     pub(crate) incarnation: u32,
     pub(crate) counters: Counters,
+}
+
+/// The report of a failed attempt.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct FailedAttempt {
+    pub(crate) attempt: AttemptId,
+    pub(crate) task: Task,
+    pub(crate) cause: FailureCause,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum FailureCause {
+    /// The attempt has made no progress for `task_timeout`.
+    Timeout,
+    /// The user's function has crashed.
+    Crash,
 }
 
 /// An attempt for a worker to run.

@@ -114,12 +114,13 @@ impl Worker {
         from: NodeId,
         reply: FetchReply,
     ) {
-        self.transferred.shuffle += reply.partitions.iter().map(Content::len).sum::<u64>();
+        let size: u64 = reply.partitions.iter().map(Content::len).sum();
+        self.transferred.shuffle += size;
         let Some(attempt) = self.attempts.get_mut(&reply.attempt) else { return };
         let job = attempt.task.job;
         let Some(shuffle) = attempt.shuffle() else { return };
 
-        shuffle.on_reply(from, &reply);
+        shuffle.on_reply(from, &reply, size >= ctx.params.fetch_size.0);
         for (map, partition) in reply.maps.into_iter().zip(reply.partitions) {
             shuffle.receive(map, partition);
         }

@@ -5,7 +5,7 @@ use seedbed_services::files::FileOp;
 use seedbed_services::jobs::AttemptId;
 use seedbed_sim::NodeId;
 
-use super::{Attempt, AttemptStage, Worker, draw_seed};
+use super::{Attempt, AttemptStage, Worker, draw_seed, timeout};
 use crate::compute::{Partitions, Split};
 use crate::context::{Ctx, FilePurpose, Setup};
 use crate::message::{Completion, FetchReply, FetchRequest, JobMessage, TaskInput};
@@ -41,6 +41,7 @@ pub(super) fn read_input<S: Setup>(
     let offset = split.read_offset() + bytes_read;
     let read = FileOp::Read(split.file.clone(), offset, next_read_len(split, bytes_read));
     ctx.request_file_op(FilePurpose::ReadInput(id), read);
+    timeout::restart(ctx, id);
 }
 
 fn next_read_len(split: &Split, bytes_read: u64) -> u64 {
@@ -55,6 +56,7 @@ pub(super) fn store_output<S: Setup>(ctx: &mut Ctx<'_, '_, S>, id: AttemptId, ou
     ctx.sync();
     let me = ctx.me();
     ctx.send(me, JobMessage::OutputSynced(id));
+    timeout::restart(ctx, id);
 }
 
 impl Worker {
@@ -86,11 +88,12 @@ impl Worker {
             Ok((output, effects)) => {
                 let duration = processing_time(text.len(), ctx.params.map_rate) + effects.pause;
                 *stage = AttemptStage::Mapping { output, counters: effects.counters };
+                timeout::watch_computation(ctx, id, effects.longest_pause);
                 ctx.work(JobTimer::Computed(id), duration);
             }
             Err(error) => {
                 let task = *task;
-                self.fail(ctx, task, error);
+                self.fail(ctx, id, task, error);
             }
         }
     }
@@ -103,10 +106,22 @@ impl Worker {
     ) {
         // The attempt may have been cancelled during the write.
         let Some(Attempt { task, stage, .. }) = self.attempts.remove(&id) else { return };
+        timeout::stop(ctx, id);
         let AttemptStage::Mapping { output: partitions, counters } = stage else { return };
         let completion = Box::new(self.report_completion(ctx, id, task, counters));
         let key = MapKey { job: task.job, map: task.number };
         self.map_outputs.insert(key, StoredOutput { completion, partitions });
+    }
+
+    /// Every heartbeat asks for these, so this skips over the outputs of each job.
+    pub(super) fn jobs_with_output(&self) -> Vec<u32> {
+        let mut jobs = Vec::new();
+        let mut next = MapKey { job: 0, map: 0 };
+        while let Some((key, _)) = self.map_outputs.range(next..).next() {
+            jobs.push(key.job);
+            next.job = key.job + 1;
+        }
+        jobs
     }
 
     /// The coordinator has forgotten this worker's completed map tasks.
@@ -132,15 +147,22 @@ impl Worker {
     ) {
         let mut reply = FetchReply {
             attempt: request.attempt,
-            maps: Vec::with_capacity(request.maps.len()),
-            partitions: Vec::with_capacity(request.maps.len()),
+            maps: Vec::new(),
+            partitions: Vec::new(),
             missing: Vec::new(),
         };
+        // Without a limit, the replies of a large enough job would outlast any `fetch_timeout`.
+        let mut size = 0;
         for &map in &request.maps {
+            if size >= ctx.params.fetch_size.0 {
+                break;
+            }
             match self.map_outputs.get(&MapKey { job: request.task.job, map }) {
                 Some(output) => {
+                    let partition = output.partitions.get(request.task.number);
+                    size += partition.len();
                     reply.maps.push(map);
-                    reply.partitions.push(output.partitions.get(request.task.number));
+                    reply.partitions.push(partition);
                 }
                 // This worker has restarted since it ran the task.
                 None => reply.missing.push(map),

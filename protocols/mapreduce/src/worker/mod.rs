@@ -6,6 +6,7 @@
 //! | `map` | reading a split, mapping, and serving the output | steps 3 and 4 |
 //! | `fetch`, `shuffle`, `locations` | collecting a reduce task's input | step 5 |
 //! | `reduce` | reducing, and writing the output | step 6 |
+//! | `timeout` | attempts that make no progress | |
 //!
 //! The worker simulates the time to write map output to disk, but keeps the data in memory. A
 //! restart therefore loses the output, and the coordinator runs the map tasks again.
@@ -15,9 +16,10 @@ mod locations;
 mod map;
 mod reduce;
 mod shuffle;
+mod timeout;
 
 use seedbed_common::filter::FILTER_FAILED;
-use seedbed_common::{Content, Picture, Tile, planted};
+use seedbed_common::{Backlog, Content, Picture, Tile, planted};
 use seedbed_services::files::FileRet;
 use seedbed_services::jobs::{AttemptId, JobEvent, Task};
 use seedbed_sim::runtime::{Obstacle, Runtime};
@@ -31,7 +33,8 @@ use crate::bugs::Bug;
 use crate::compute::{Partitions, TaskError};
 use crate::context::{Ctx, FilePurpose, MessageOf, Setup};
 use crate::message::{
-    Assignment, Completion, Counters, Heartbeat, JobMessage, RunningAttempt, TaskInput,
+    Assignment, Completion, Counters, FailedAttempt, FailureCause, Heartbeat, JobMessage,
+    RunningAttempt, TaskInput,
 };
 use crate::node::{COORDINATOR, JobTimer};
 
@@ -47,6 +50,9 @@ pub(crate) struct Worker {
     /// The completion reports that the coordinator has not acknowledged.
     #[serde(skip)]
     unacknowledged: VecMap<AttemptId, Completion>,
+    /// The same for the reports of failed attempts.
+    #[serde(skip)]
+    unacknowledged_failures: VecMap<AttemptId, FailedAttempt>,
     /// The output of the map tasks that completed here. It is kept until the job has finished.
     #[serde(skip)]
     pub(crate) map_outputs: VecMap<MapKey, StoredOutput>,
@@ -119,6 +125,7 @@ impl Worker {
             attempts: VecMap::new(),
             started: VecSet::new(),
             unacknowledged: VecMap::new(),
+            unacknowledged_failures: VecMap::new(),
             map_outputs: VecMap::new(),
             locations: KnownLocations::default(),
             transferred: BytesTransferred::default(),
@@ -138,6 +145,7 @@ impl Worker {
             JobMessage::CancelAttempt(id) => self.cancel_attempt(ctx, id),
             JobMessage::CompletionAck(id) => {
                 self.unacknowledged.remove(&id);
+                self.unacknowledged_failures.remove(&id);
             }
             JobMessage::DiscardJob { job } => self.forget_job(ctx, job),
             JobMessage::ReportRequest { job } => self.report_map_outputs_again(ctx, job),
@@ -149,6 +157,7 @@ impl Worker {
             JobMessage::Files(_)
             | JobMessage::Heartbeat(_)
             | JobMessage::Completion(_)
+            | JobMessage::AttemptFailed(_)
             | JobMessage::LastGasp { .. }
             | JobMessage::FetchFailed { .. } => {}
         }
@@ -182,6 +191,8 @@ impl Worker {
     /// The simulated time of an attempt's computation has passed, so its output can be written.
     pub(crate) fn on_computed<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, id: AttemptId) {
         let Some(attempt) = self.attempts.get(&id) else { return };
+        // A pause that takes the whole computation ends at this moment too.
+        timeout::stop(ctx, id);
         match &attempt.stage {
             AttemptStage::Mapping { output, .. } => map::store_output(ctx, id, output),
             AttemptStage::Reducing { output, .. } => {
@@ -191,6 +202,22 @@ impl Worker {
                 unreachable!("{id} has not started its computation")
             }
         }
+    }
+
+    /// What its reduce attempts have left to fetch and to write. In a large job, that takes far
+    /// longer than any timeout.
+    pub(crate) fn backlogs(&self) -> impl Iterator<Item = Backlog> {
+        self.attempts.values().filter_map(|Attempt { task, stage, .. }| match stage {
+            AttemptStage::Fetching(shuffle) => Some(Backlog {
+                name: format!("the map outputs that {task} lacks"),
+                remaining: shuffle.missing_count().into(),
+            }),
+            AttemptStage::Reducing { output, bytes_written, .. } => Some(Backlog {
+                name: format!("the unwritten bytes of {task}"),
+                remaining: output.len() - bytes_written,
+            }),
+            AttemptStage::Reading(_) | AttemptStage::Mapping { .. } => None,
+        })
     }
 
     /// Draws the stage of each attempt.
@@ -216,6 +243,9 @@ impl Worker {
 impl Worker {
     pub(crate) fn on_heartbeat_timer<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>) {
         self.resend_completions(ctx);
+        for failure in self.unacknowledged_failures.values() {
+            ctx.send(self.coordinator, JobMessage::AttemptFailed(*failure));
+        }
         self.send_heartbeat(ctx);
         let interval = ctx.params.heartbeat.duration();
         ctx.set_timer(JobTimer::Heartbeat, interval);
@@ -230,8 +260,7 @@ impl Worker {
                 known_locations = Some(self.locations.cursor_for(attempt.task.job));
             }
         }
-        let mut jobs_with_output: Vec<u32> = self.map_outputs.keys().map(|key| key.job).collect();
-        jobs_with_output.dedup();
+        let jobs_with_output = self.jobs_with_output();
         let incarnation = ctx.incarnation();
         let heartbeat = Heartbeat { incarnation, running, known_locations, jobs_with_output };
         ctx.send(self.coordinator, JobMessage::Heartbeat(Box::new(heartbeat)));
@@ -260,10 +289,20 @@ impl Worker {
 
     /// Section 4.6: the user's function has crashed. A signal handler sends a "last gasp" before
     /// the process dies.
-    fn fail<S: Setup>(&self, ctx: &mut Ctx<'_, '_, S>, task: Task, error: TaskError) {
+    fn fail<S: Setup>(
+        &mut self,
+        ctx: &mut Ctx<'_, '_, S>,
+        attempt: AttemptId,
+        task: Task,
+        error: TaskError,
+    ) {
         match error {
             TaskError::Crash { line } => {
                 ctx.send(self.coordinator, JobMessage::LastGasp { task, line });
+                if ctx.params.max_attempts.is_some() {
+                    let cause = FailureCause::Crash;
+                    self.report_failure(ctx, FailedAttempt { attempt, task, cause });
+                }
                 ctx.crash();
             }
             // A real process has failed, which says nothing about the simulated system.
@@ -309,22 +348,26 @@ impl Worker {
         if !self.attempts.contains_key(&id) {
             return;
         }
-        ctx.cancel_timer(JobTimer::Computed(id));
-        ctx.cancel_timer(JobTimer::FetchTimeout(id));
+        cancel_timers(ctx, id);
         planted!(ctx, KilledPublishes => self.report_partial_output(ctx, id));
         self.attempts.remove(&id);
     }
 
     fn forget_job<S: Setup>(&mut self, ctx: &mut Ctx<'_, '_, S>, job: u32) {
         for (id, _) in self.attempts.iter().filter(|(_, attempt)| attempt.task.job == job) {
-            ctx.cancel_timer(JobTimer::Computed(*id));
-            ctx.cancel_timer(JobTimer::FetchTimeout(*id));
+            cancel_timers(ctx, *id);
         }
         planted!(ctx, OutputsLeaked => return);
         self.map_outputs.retain(|key, _| key.job != job);
         self.attempts.retain(|_, attempt| attempt.task.job != job);
         self.unacknowledged.retain(|_, completion| completion.task.job != job);
     }
+}
+
+fn cancel_timers<S: Setup>(ctx: &mut Ctx<'_, '_, S>, id: AttemptId) {
+    ctx.cancel_timer(JobTimer::Computed(id));
+    ctx.cancel_timer(JobTimer::FetchTimeout(id));
+    timeout::stop(ctx, id);
 }
 
 /// The seed for the random crashes and delays of one attempt's map or reduce calls.

@@ -5,7 +5,7 @@ use seedbed_common::{Content, planted, words};
 use seedbed_services::files::FileOp;
 use seedbed_services::jobs::AttemptId;
 
-use super::{Attempt, AttemptStage, Worker, draw_seed};
+use super::{Attempt, AttemptStage, Worker, draw_seed, timeout};
 use crate::bugs::Bug;
 use crate::context::{Ctx, FilePurpose, Setup};
 use crate::message::Assignment;
@@ -30,6 +30,7 @@ pub(super) fn write_piece<S: Setup>(
     planted!(ctx, DirectOutput => let file = paths::final_name(&assignment.spec, task.number));
     let piece = output.part(offset..offset.saturating_add(ctx.params.piece.0));
     ctx.request_file_op(FilePurpose::WriteOutput(attempt), FileOp::Write(file, offset, piece));
+    timeout::restart(ctx, attempt);
 }
 
 impl Worker {
@@ -56,9 +57,10 @@ impl Worker {
                 let duration = processing_time(input_len, ctx.params.reduce_rate) + effects.pause;
                 let counters = effects.counters;
                 *stage = AttemptStage::Reducing { output, counters, bytes_written: 0 };
+                timeout::watch_computation(ctx, id, effects.longest_pause);
                 ctx.work(JobTimer::Computed(id), duration);
             }
-            Err(error) => self.fail(ctx, task, error),
+            Err(error) => self.fail(ctx, id, task, error),
         }
     }
 
@@ -77,6 +79,7 @@ impl Worker {
         assert_eq!(*bytes_written, output.len(), "an attempt reports only a whole output");
         let task = *task;
         let counters = std::mem::take(counters);
+        timeout::stop(ctx, id);
         planted!(ctx, EveryAttemptCommits => return self.commit_own_output(ctx, id));
         self.attempts.remove(&id);
         self.report_completion(ctx, id, task, counters);

@@ -37,7 +37,7 @@ pub(crate) struct Shuffle {
     in_flight: VecMap<NodeId, PendingFetch>,
     /// The workers to queue again when their current fetch completes.
     deferred: VecSet<NodeId>,
-    /// The outputs to request again after a timeout.
+    /// The outputs to request again, after a timeout or a full reply.
     retries: VecMap<NodeId, Vec<u32>>,
     consecutive_timeouts: VecMap<NodeId, u32>,
     /// The timeouts since a fetch from the worker last completed. Duplicate replies do not count.
@@ -102,6 +102,10 @@ impl Shuffle {
 
     pub(super) fn is_complete(&self) -> bool {
         self.received.len == self.map_count()
+    }
+
+    pub(super) fn missing_count(&self) -> u32 {
+        self.map_count() - self.received.len
     }
 
     pub(super) fn map_count(&self) -> u32 {
@@ -208,14 +212,22 @@ impl Shuffle {
     }
 
     /// Ends the fetch from `worker`, if the reply covers all of it. A late reply to an earlier
-    /// fetch may not.
-    pub(super) fn on_reply(&mut self, worker: NodeId, reply: &FetchReply) {
+    /// fetch may not. A reply that `is_full` had no room for the rest, which is requested again.
+    pub(super) fn on_reply(&mut self, worker: NodeId, reply: &FetchReply, is_full: bool) {
         self.consecutive_timeouts.remove(&worker);
         let Some(fetch) = self.in_flight.get_mut(&worker) else { return };
         if fetch.maps != reply.maps {
-            fetch.maps.retain(|map| !reply.maps.contains(map) && !reply.missing.contains(map));
+            // A reply keeps the order of its request, which is sorted.
+            let lacks = |maps: &[u32], map: &u32| maps.binary_search(map).is_err();
+            let requested_count = fetch.maps.len();
+            fetch.maps.retain(|map| lacks(&reply.maps, map) && lacks(&reply.missing, map));
+            let is_duplicate = fetch.maps.len() == requested_count;
             if !fetch.maps.is_empty() {
-                return;
+                if is_duplicate || !is_full {
+                    return;
+                }
+                self.retries.entry(worker).or_default().append(&mut fetch.maps);
+                self.deferred.insert(worker);
             }
         }
         self.in_flight.remove(&worker);
@@ -352,14 +364,58 @@ mod tests {
         shuffle.consider_worker(&locations, A, 1);
         assert_eq!(shuffle.next_fetch(SECOND, &locations), None);
         shuffle.receive(0, Content::Blank(1));
-        shuffle.on_reply(A, &reply(&[0]));
+        shuffle.on_reply(A, &reply(&[0]), false);
         assert_eq!(shuffle.next_fetch(SECOND, &locations), fetch(A, &[1]));
 
         // A duplicate of the first reply leaves the second fetch in flight.
-        shuffle.on_reply(A, &reply(&[0]));
+        shuffle.on_reply(A, &reply(&[0]), false);
         assert_eq!(shuffle.in_flight_count(), 1);
         shuffle.receive(1, Content::Blank(1));
         assert!(shuffle.is_complete());
+    }
+
+    #[test]
+    fn the_rest_of_a_full_reply_is_requested_at_once() {
+        let mut locations = KnownLocations::default();
+        let mut shuffle = Shuffle::new(3, AttemptId(0), None);
+        for map in 0..3 {
+            list(&mut locations, map, A);
+        }
+        shuffle.consider_all_workers(&locations, 1);
+        assert_eq!(shuffle.next_fetch(SECOND, &locations), fetch(A, &[0, 1, 2]));
+        shuffle.on_reply(A, &reply(&[0]), true);
+        assert_eq!(shuffle.next_fetch(SECOND, &locations), fetch(A, &[1, 2]));
+
+        // A duplicate must not start a second stream of replies.
+        shuffle.on_reply(A, &reply(&[0]), true);
+        assert_eq!(shuffle.next_fetch(SECOND, &locations), None);
+    }
+
+    #[test]
+    fn the_backoff_of_a_fetch_is_capped_and_ends_with_a_reply() {
+        let mut locations = KnownLocations::default();
+        let mut shuffle = Shuffle::new(1, AttemptId(0), None);
+        list(&mut locations, 0, A);
+        shuffle.consider_all_workers(&locations, 1);
+        let mut now = Duration::ZERO;
+        let mut waits = Vec::new();
+        let mut reports = Vec::new();
+        for retry in 1..=40 {
+            assert_eq!(shuffle.next_fetch(now, &locations), fetch(A, &[0]));
+            let wait = shuffle.timeout_with_backoff(A, SECOND);
+            waits.push(wait.as_secs());
+            now += wait;
+            if !shuffle.expire_fetches(now, SECOND).is_empty() {
+                reports.push(retry);
+            }
+        }
+        assert_eq!(waits[..10], [1, 1, 1, 1, 1, 1, 1, 2, 4, 8]);
+        assert_eq!(waits[16..], [1024; 24]);
+        assert_eq!(reports[..5], [3, 6, 8, 9, 10]);
+
+        shuffle.next_fetch(now, &locations);
+        shuffle.on_reply(A, &reply(&[0]), false);
+        assert_eq!(shuffle.timeout_with_backoff(A, SECOND), SECOND);
     }
 
     #[test]
