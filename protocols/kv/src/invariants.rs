@@ -10,7 +10,6 @@ use std::rc::Rc;
 
 use seedbed_common::parts::host_map::HostMap;
 use seedbed_services::kv::{KvRet, Text};
-use seedbed_sim::digest::Digest;
 use seedbed_sim::{
     Answer, Invariant, InvariantError, InvariantResult, NodeId, Observation, OpId, VecSet, Watch,
     codec, ensure, invariant, lift, violation,
