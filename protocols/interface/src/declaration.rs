@@ -192,7 +192,8 @@ impl Declaration {
 
     /// Lets some seeds give hundreds of clients to the workloads in this list. Their options then
     /// override those of [`workloads`](Self::workloads). Choose them so that the history stays
-    /// cheap to check, for example with many keys. With an empty list, no seed has a crowd.
+    /// cheap to check, for example with many keys. A protocol that declares its own workloads does
+    /// not inherit the crowds of its service.
     #[track_caller]
     pub fn crowds(self, workloads: impl Into<Json>) -> Self {
         self.set(JsonField::Crowds, workloads.into())

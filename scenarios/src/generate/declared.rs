@@ -56,6 +56,10 @@ impl ChosenFields {
                     self.network = None;
                     self.hosts.clear();
                 }
+                // The crowds of a service suit only its own workloads.
+                if fields.values.iter().any(|value| value.field == JsonField::Workloads) {
+                    self.crowds.clear();
+                }
                 for DeclaredValue { field, json, .. } in &fields.values {
                     let mut value = json.clone();
                     resolve_choices(&mut value, &format!("{stream}.{}", field.key()), streams);

@@ -14,6 +14,8 @@ use crate::run::promised_checks;
 /// The least and the most operations of a workload. With the fewest, clients are mostly silent.
 const OPERATIONS: (u64, u64) = (25, 400);
 const DENSE_OPERATIONS: (u64, u64) = (400, 1_500);
+/// Most operations of a long run fall into its calm period, and some must remain for the faults.
+const LONG_OPERATIONS: (u64, u64) = (300, 600);
 /// In a cluster of more hosts than this, each operation is expensive, so there are only a few.
 const SMALL_CLUSTER_MAX: usize = 20;
 const SPARSE_OPERATIONS: (u64, u64) = (8, 40);
@@ -92,7 +94,7 @@ impl Draft<'_> {
         let pace = self.pace;
         let mut rng = self.streams.open(&format!("{stream} load"));
         // Races need operations that overlap, which is rare at a low rate.
-        let is_dense = chance(&mut rng, 1, 6) || self.regime.long_calm.is_some();
+        let is_dense = chance(&mut rng, 1, 6);
         let is_large = self.hosts.len() > SMALL_CLUSTER_MAX;
         let clients = if is_large {
             rng.range(1..3)
@@ -106,6 +108,8 @@ impl Draft<'_> {
         };
         let (least, most) = if is_large {
             SPARSE_OPERATIONS
+        } else if self.regime.long_calm.is_some() {
+            LONG_OPERATIONS
         } else if is_dense {
             DENSE_OPERATIONS
         } else {

@@ -103,7 +103,7 @@ use seedbed_common::{
     RoleKind, Status, entry, options,
 };
 use seedbed_services::files::FileSystem;
-use seedbed_services::kv::generated_load;
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::{Context, Milestone, View};
 
 use crate::chubby::{self as chubby, Chubby, ChubbyParams};
@@ -311,7 +311,7 @@ impl Protocol for Bigtable {
         large["kv"]["mix"]["put_large"] = json!(20);
         large["kv"]["large_size"] = between("6KiB", "7KiB");
         alternatives.push(common.params(params).workloads([large]));
-        Declaration::one_of(alternatives)
+        Declaration::one_of(alternatives).crowds([generated_crowd()])
     }
 }
 

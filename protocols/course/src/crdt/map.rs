@@ -5,8 +5,8 @@ use std::fmt;
 use seedbed_common::ScenarioDefaults;
 use seedbed_common::generate::{Declaration, Json, between, json, one_of};
 use seedbed_common::{Exemption, words};
-use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Applied, Keys, Kv, KvOp, Text, VersionedValue};
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
 
@@ -77,7 +77,7 @@ impl Crdt for LwwMap {
         let bank = json!({ "bank": { "accounts": between(2, 10) } });
         let [plain, all] = generated_loads(&["versioned"]);
         let load = one_of([plain.clone(), plain, all.clone(), all, bank]);
-        Declaration::new().workloads([load]).checks(["promised"])
+        Declaration::new().workloads([load]).checks(["promised"]).crowds([generated_crowd()])
     }
 
     /// Runs the operation on a copy of the local values, and writes the results. A condition

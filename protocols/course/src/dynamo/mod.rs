@@ -87,7 +87,7 @@ use seedbed_common::{
     Protocol, ProtocolInfo, Tile, Tolerance, default_contract, entry, words,
 };
 use seedbed_services::final_read_time;
-use seedbed_services::kv::generated_load;
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::Milestone;
 
 pub use bugs::Bug;
@@ -202,7 +202,7 @@ impl Protocol for Dynamo {
                 .checks(["eventual-convergence", "nothing-lost", "reads-sound"]);
             alternatives.extend([params.ring.generated_leave(cart.clone()), cart]);
         }
-        Declaration::one_of(alternatives)
+        Declaration::one_of(alternatives).crowds([generated_crowd()])
     }
 
     fn view(&self, picture: &mut Picture) {

@@ -58,7 +58,7 @@ use seedbed_common::{
     Properties, Protocol, ProtocolInfo, ScenarioDefaults, Tolerance, default_contract, entry,
     options,
 };
-use seedbed_services::kv::generated_load;
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::Milestone;
 use serde::{Deserialize, Serialize};
 
@@ -230,7 +230,7 @@ impl Protocol for Memcache {
         let bank = warm.clone().workloads(bank).checks(["bank"]);
         let mut alternatives = vec![warm; 7];
         alternatives.extend([cold_cluster.clone(), cold_cluster, rehashing, uncached, bank]);
-        Declaration::one_of(alternatives)
+        Declaration::one_of(alternatives).crowds([generated_crowd()])
     }
 
     fn view(&self, picture: &mut Picture) {

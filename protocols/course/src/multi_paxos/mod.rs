@@ -231,7 +231,12 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Workload("operator"));
         Contract {
             tolerance: Self::tolerance(params, hosts),
-            guarantees: Guarantee::all([M::GUARANTEE, OPERATIONS_RESUME]),
+            guarantees: Guarantee::all([
+                M::GUARANTEE,
+                OPERATIONS_RESUME,
+                STEADY_PROGRESS,
+                STEADY_PROGRESS,
+            ]),
             waivers: vec![
                 Waiver::new("election-safety", "several hosts may lead in one round, in turn"),
                 Waiver::new(

@@ -27,8 +27,8 @@ use seedbed_common::{
     ClockTolerance, Contract, Exemption, Guarantee, OPERATIONS_RESUME, Properties, Protocol,
     ProtocolInfo, Tolerance, default_contract, options,
 };
-use seedbed_services::kv::generated_load;
 use seedbed_services::kv::{Keys, Kv, KvOp, KvRet};
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::{Context, Message, Milestone, Node, NodeId, OpId, VecMap};
 use serde::{Deserialize, Serialize};
 
@@ -304,7 +304,7 @@ impl Protocol for SharedMemory {
         let mut load = generated_load(&["get", "delete"]);
         load["kv"]["write_level"] = one_of([None, None, Some("quorum")]);
         load["kv"]["sticky"] = json!(true);
-        Declaration::new().workloads([load]).checks(["promised"])
+        Declaration::new().workloads([load]).checks(["promised"]).crowds([generated_crowd()])
     }
 }
 

@@ -28,6 +28,7 @@ pub(super) fn fields(params: &PlumtreeParams) -> Declaration {
     // HyParView takes a broken connection for a failure.
     .network(one_of([json!({}), json!({}), json!({ "transport": "stream" })]))
     .workloads(json!([{ "broadcast": { "reads": one_of(["0%", "20%"]) } }]))
+    .crowds([json!({ "broadcast": { "reads": "0%" } })])
 }
 
 fn faults_and_checks(params: &PlumtreeParams) -> Declaration {

@@ -43,7 +43,8 @@ pub fn generated_load(operations: &[&str]) -> Json {
 
 /// The options of the workload `kv` for hundreds of clients. The checker judges each key by itself,
 /// so few operations may overlap on one key, and none may span several.
-fn crowd() -> Json {
+#[must_use]
+pub fn generated_crowd() -> Json {
     let mix = json!({ "scan": 0, "scan_to_end": 0, "put_many": 0, "put_large": 0 });
     let mut mostly_reads = mix.clone();
     mostly_reads["get"] = json!(100);
@@ -58,10 +59,10 @@ pub(super) fn fields(guarantees: &[&str]) -> Declaration {
     if !guarantees.contains(&"linearizable") {
         // The checkers of weaker models know only reads and writes.
         let declaration = Declaration::new().workloads([generated_load(&["get"])]);
-        return declaration.crowds([crowd()]).checks(["promised"]);
+        return declaration.crowds([generated_crowd()]).checks(["promised"]);
     }
     Declaration::one_of(linearizable_loads(&Declaration::new(), generated_load(&OPERATIONS)))
-        .crowds([crowd()])
+        .crowds([generated_crowd()])
 }
 
 /// Sets the workloads and checks of a linearizable store that executes all that
@@ -74,7 +75,7 @@ pub fn with_all_operations(declaration: Declaration) -> Declaration {
     let mut alternatives = linearizable_loads(&declaration, load);
     let bank = json!([{ "bank": { "accounts": between(2, 10) } }]);
     alternatives.push(declaration.workloads(bank).checks(["bank"]));
-    Declaration::one_of(alternatives)
+    Declaration::one_of(alternatives).crowds([generated_crowd()])
 }
 
 /// Alternatives of which most have `load`, and one has a cart.

@@ -123,7 +123,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use smol_str::SmolStr;
 
-pub use generated::{generated_load, with_all_operations};
+pub use generated::{generated_crowd, generated_load, with_all_operations};
 pub use keys::{Keys, VersionedValue};
 pub use on_log::KvOnLog;
 pub use sessions::Sessions;

@@ -386,6 +386,7 @@ pub fn with_some_readers(mut clients: Value) -> Value {
 pub fn generated_with_operator() -> Declaration {
     Declaration::new()
         .workloads([generated_clients(), maybe(generated_operator())])
+        .crowds([generated_crowd()])
         .checks(["promised"])
 }
 

@@ -28,7 +28,7 @@ use seedbed_common::{
     NamedSelector, OptionsError, Picture, Properties, PropertySet, Protocol, ProtocolInfo,
     RoleKind, Status, Tolerance, Waiver, default_contract, options,
 };
-use seedbed_services::kv::{generated_load, with_all_operations};
+use seedbed_services::kv::{generated_crowd, generated_load, with_all_operations};
 use seedbed_sim::{Milestone, NodeId, Rng, View};
 
 pub use node::PrimaryBackup;
@@ -161,7 +161,7 @@ impl Protocol for PrimaryBackup {
             .network(json!({ "loss": "0%", "reorder": "0%", "priorities": null }))
             .checks(["linearizable", "backups-agree"])
             .without_faults(CAUSES_OF_SUSPICION, "a wrong suspicion loses writes");
-        Declaration::one_of([usual.clone(), usual, calm])
+        Declaration::one_of([usual.clone(), usual, calm]).crowds([generated_crowd()])
     }
 }
 

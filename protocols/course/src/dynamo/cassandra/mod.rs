@@ -67,7 +67,7 @@ use seedbed_common::{
 };
 use seedbed_services::final_read_time;
 use seedbed_services::kv::Consistency;
-use seedbed_services::kv::generated_load;
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::{Invariant, Milestone};
 
 pub use bugs::Bug;
@@ -179,7 +179,7 @@ impl Protocol for Cassandra {
             let fields = with(serial, &["linearizable"]).spare(0);
             alternatives.extend([fields.clone(), fields]);
         }
-        Declaration::one_of(alternatives)
+        Declaration::one_of(alternatives).crowds([generated_crowd()])
     }
 
     fn view(&self, picture: &mut Picture) {

@@ -2,7 +2,7 @@
 
 use seedbed_common::generate::{Declaration, json, maybe, one_of};
 use seedbed_common::{BugInfo, Exemption};
-use seedbed_services::log::{self, Committed, Log, LogOp, LogRet};
+use seedbed_services::log::{self, Committed, Log, LogOp, LogRet, generated_crowd};
 use seedbed_services::log::{generated_clients, generated_operator};
 use seedbed_sim::{OpId, codec};
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,10 @@ impl StateMachine for Entries {
         clients["log"]["barriers"] = one_of(["0%", "0%", "20%"]);
         let mut operator = generated_operator();
         operator["operator"]["lead"] = json!("0%");
-        Declaration::new().workloads([clients, maybe(operator)]).checks(["promised", "logs-agree"])
+        Declaration::new()
+            .workloads([clients, maybe(operator)])
+            .checks(["promised", "logs-agree"])
+            .crowds([generated_crowd()])
     }
 
     fn exemptions() -> Vec<Exemption> {

@@ -64,7 +64,7 @@ use seedbed_common::{
     Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, options,
 };
 use seedbed_raft::{Raft, reported_milestones};
-use seedbed_services::kv::generated_load;
+use seedbed_services::kv::{generated_crowd, generated_load};
 use seedbed_sim::{Context, Invariant, Milestone, NodeId, Rng, View};
 
 use crate::multi_raft::{self as multi_raft, GroupParams, raft_safety};
@@ -201,7 +201,7 @@ impl Protocol for ShardedKv {
         if params.joined > 0 && params.retry > PROMPT {
             alternatives.push(calm_scenarios(params, fields));
         }
-        Declaration::one_of(alternatives)
+        Declaration::one_of(alternatives).crowds([generated_crowd()])
     }
 }
 
