@@ -152,8 +152,12 @@ impl Kv {
     fn apply_and_answer(
         &mut self,
         ctx: &mut Context<'_, Self>,
-        outputs: Vec<EmbeddedOutput<Raft>>,
+        mut outputs: Vec<EmbeddedOutput<Raft>>,
     ) {
+        // Under load, a later entry of the same batch may expire a reply before it has been sent.
+        if outputs.iter().any(expires_sessions) {
+            outputs.sort_by_key(position_in_log);
+        }
         for output in outputs {
             match output {
                 EmbeddedOutput::Delivered(entry) => self.apply(ctx, entry),
@@ -215,5 +219,20 @@ impl Kv {
             // The client has since sent a later request, or the reply has expired.
             None => Answer::Unknown,
         }
+    }
+}
+
+fn expires_sessions(output: &EmbeddedOutput<Raft>) -> bool {
+    let EmbeddedOutput::Delivered(entry) = output else { return false };
+    entry.index.is_multiple_of(ENTRIES_UNTIL_EXPIRY)
+}
+
+/// Sorts the answer to a write directly behind its entry, and all other answers last.
+fn position_in_log(output: &EmbeddedOutput<Raft>) -> raft::Index {
+    match output {
+        EmbeddedOutput::Accepted(..) => 0,
+        EmbeddedOutput::Delivered(entry) => entry.index,
+        EmbeddedOutput::Replied(_, Answer::Done(LogRet::Index(index))) => *index,
+        EmbeddedOutput::Replied(..) => raft::Index::MAX,
     }
 }

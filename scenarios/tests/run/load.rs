@@ -61,6 +61,16 @@ fn a_leader_stays_with_many_heartbeats_in_flight() {
     assert_eq!(passing("raft/many-reads", settings, 0).measures["leader_changes"], 0.0);
 }
 
+#[test]
+fn the_store_sends_a_reply_before_a_later_entry_of_its_batch_expires_it() {
+    let workloads = json!([{ "kv": { "clients": 300, "keys": 300, "mix": { "put": 1 } } }]);
+    let settings = json!({
+        "protocol": "kv", "params.session_timeout": "0s", "workloads": workloads,
+        "network.latency": { "uniform": ["20ms", "30ms"] }, "quiet_periods[0].for": "500ms",
+    });
+    assert_eq!(passing("raft/many-reads", settings, 0).operations.info, 0);
+}
+
 /// The leader's messages reach the follower, but nothing reaches the leader.
 #[test]
 fn a_follower_gives_up_reads_that_the_leader_never_answers() {
