@@ -159,7 +159,9 @@ impl Protocol for Kv {
         let mixable = of_raft
             .map(|name| format!("raft.{name}"))
             .chain(["reads", "session_timeout"].map(str::to_owned));
-        with_all_operations(Declaration::new().params(options).mixable_options(mixable))
+        let fields =
+            with_all_operations(Declaration::new().params(options).mixable_options(mixable));
+        generated::without_hopeless_crowds(fields, &params.raft)
     }
 }
 

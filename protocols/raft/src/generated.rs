@@ -11,6 +11,9 @@ use crate::params::{RaftParams, Reads};
 /// would make its transfer longer than all the rest of a run.
 const CHUNK_BYTES_FOR_PAYLOADS: u64 = 1_000;
 
+/// A crowd needs room for this many entries on their way to a follower.
+const ENTRIES_FOR_CROWDS: u64 = 40;
+
 /// One in this number of seeds of `raft` turns `noop` off.
 const SEEDS_PER_MISSING_NOOP: u32 = 12;
 
@@ -54,7 +57,14 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
     if params.noop {
         alternatives.push(with_operator);
     }
-    Declaration::one_of(alternatives)
+    without_hopeless_crowds(Declaration::one_of(alternatives), params)
+}
+
+/// With only a few entries in flight, a crowd would spend a long and expensive run in a queue. The
+/// usual clients are enough to fill such a window.
+pub fn without_hopeless_crowds(declaration: Declaration, params: &RaftParams) -> Declaration {
+    let in_flight = u64::from(params.window) * u64::from(params.batch_max);
+    if in_flight < ENTRIES_FOR_CROWDS { declaration.crowds(json!([])) } else { declaration }
 }
 
 /// The options in which the hosts of one cluster may differ.

@@ -112,7 +112,7 @@ use seedbed_common::units::{Nanos, Size};
 use seedbed_common::{
     AnyProtocol, Backlog, CLIENTS_FINISHED, Circumstance, ClockTolerance, Contract, Exemption,
     Guarantee, Measure, OptionsError, Picture, Properties, Protocol, ProtocolInfo, RoleKind,
-    Status, Tolerance, Waiver, default_contract, entry, options, random_hosts,
+    STEADY_PROGRESS, Status, Tolerance, Waiver, default_contract, entry, options, random_hosts,
 };
 use seedbed_sim::{Milestone, NodeId, Rng, View};
 use serde::{Deserialize, Serialize};
@@ -231,12 +231,7 @@ impl<M: StateMachine> Protocol for MultiPaxos<M> {
             Waiver::new(CLIENTS_FINISHED, reason).when(Circumstance::Workload("operator"));
         Contract {
             tolerance: Self::tolerance(params, hosts),
-            guarantees: Guarantee::all([
-                M::GUARANTEE,
-                OPERATIONS_RESUME,
-                STEADY_PROGRESS,
-                STEADY_PROGRESS,
-            ]),
+            guarantees: Guarantee::all([M::GUARANTEE, OPERATIONS_RESUME, STEADY_PROGRESS]),
             waivers: vec![
                 Waiver::new("election-safety", "several hosts may lead in one round, in turn"),
                 Waiver::new(

@@ -44,6 +44,7 @@ const OVERTAKING_OPERATIONS_MIN: u64 = 10;
 const NO_QUIET_PERIOD: &str = "the run has no quiet period";
 const OVERLOADED: &str = "an operation waited for long, but the system may have been overloaded";
 const DISTURBED: &str = "an operation waited for long, but its messages may have been lost";
+const UNDECIDED: &str = "an operation waited for long, but a host had lost track of its outcome";
 
 #[derive(Default)]
 pub(super) struct SteadyProgress {
@@ -173,6 +174,10 @@ impl Property for SteadyProgress {
         let overtaking = world.operations().ok - period.successes;
         if missing_messages(world) > period.missing_messages {
             return self.doubt.set(Some(DISTURBED));
+        }
+        // Such a client asks in vain until its own timeout, however light the load is.
+        if client.was_undecided {
+            return self.doubt.set(Some(UNDECIDED));
         }
         if overtaking < OVERTAKING_OPERATIONS_MIN {
             return self.doubt.set(Some(OVERLOADED));

@@ -194,6 +194,8 @@ struct Attempts {
     refused: u64,
     /// The number of answers that left the outcome unknown.
     undecided: u64,
+    /// How many of those came before the client last gave up its session.
+    undecided_earlier: u64,
     /// The number of the latest period of refusals that has had its detour.
     detour: u64,
 }

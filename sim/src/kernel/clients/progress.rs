@@ -68,6 +68,7 @@ impl<'a> ClientProgress<'a> {
             since,
             description: self.describe_wait(id, client),
             was_refused: client.attempts.refused > client.attempts.sent / 2,
+            was_undecided: client.attempts.undecided > 0,
         }
     }
 
@@ -127,6 +128,8 @@ pub struct UnfinishedClient {
     pub description: String,
     /// Whether hosts have refused most of its attempts.
     pub was_refused: bool,
+    /// Whether a host has answered that the outcome is unknown.
+    pub was_undecided: bool,
 }
 
 /// An operation that waited in the backlog of its client, and was never sent.

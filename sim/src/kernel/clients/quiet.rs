@@ -78,8 +78,9 @@ impl ClientDriver<'_> {
         if client.needs_answer_since.is_none() || self.pool.retry == Retry::Never {
             return false;
         }
-        if client.attempts.undecided >= UNKNOWN_ANSWERS_MAX {
-            client.attempts.undecided = 0;
+        let attempts = &mut client.attempts;
+        if attempts.undecided - attempts.undecided_earlier >= UNKNOWN_ANSWERS_MAX {
+            attempts.undecided_earlier = attempts.undecided;
             return false;
         }
         let at =
