@@ -56,7 +56,7 @@ fn many_reads_share_their_rounds() {
 #[test]
 fn a_leader_stays_with_many_heartbeats_in_flight() {
     let settings = json!({
-        "params.heartbeat": "1ms", "network.latency": "45ms", "workloads[0].log.clients": 1,
+        "params.heartbeat": "1ms", "network.latency": "45ms", "workloads": [{ "log": {} }],
     });
     assert_eq!(passing("raft/many-reads", settings, 0).measures["leader_changes"], 0.0);
 }
@@ -150,7 +150,7 @@ fn only_a_few_of_many_clients_read_the_log_and_they_read_all_of_it() {
     let options = RunOptions { history: true, ..RunOptions::default() };
     let output = try_plan("raft/many-reads", &settings).unwrap().run(0, &options);
     assert_eq!(output.record.verdict, Verdict::Pass);
-    let history = output.history.unwrap().unwrap();
+    let history = output.history.unwrap();
     let is_read = |line: &&str| line.contains("\"read\"");
     let after_first_read = history.lines().skip_while(|line| !is_read(line));
     // Four clients ask three hosts, and each read has two records.
@@ -185,7 +185,7 @@ fn a_history_that_exhausts_the_checker_asks_for_more_keys() {
 
 #[test]
 fn some_generated_seeds_have_a_crowd_a_distant_host_or_a_long_calm() {
-    let template = unit(runner(), "raft", json!({ "generate": true }));
+    let template = unit(runner(), "raft", json!({ "about": "", "generate": true }));
     let scenarios =
         Vec::from_iter((0..300).map(|seed| Value::clone(&template.for_seed(seed).json)));
     let has = |test: &dyn Fn(&Value) -> bool| scenarios.iter().any(test);
