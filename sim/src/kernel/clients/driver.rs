@@ -131,6 +131,11 @@ impl ClientDriver<'_> {
                     self.invoke(number, op, target, Occasion::Final);
                 }
                 Some(FinalStep::AwaitOwnRequests) => self.await_own_requests(number),
+                Some(FinalStep::ReleaseReaders) => {
+                    progress.step += 1;
+                    self.release_readers(number);
+                    self.advance(number);
+                }
                 Some(FinalStep::AwaitOthers) if self.pool.awaited > 0 => {}
                 Some(&FinalStep::Wait(until)) if self.core.now < until => {
                     self.wake_client_at(number, until);
@@ -141,7 +146,7 @@ impl ClientDriver<'_> {
                 }
                 None => match self.own_final_operation(number) {
                     Some((op, target)) => self.invoke(number, op, target, Occasion::Final),
-                    None => self.on_finished(number),
+                    None => self.pool.clients[number as usize].state = ClientState::Finished,
                 },
             },
             ClientState::Finished => self.advance_resumed(number),

@@ -23,7 +23,9 @@ pub(crate) enum FinalStep {
     Ask(Value, Target),
     /// Waits until the client's earlier requests have arrived or are lost.
     AwaitOwnRequests,
-    /// Waits until the clients that are no readers have finished.
+    /// Tells the readers that this client's workload has no operation left.
+    ReleaseReaders,
+    /// Waits until every client that is no reader has said so.
     AwaitOthers,
     /// Gives the hosts time to agree.
     Wait(SimTime),
@@ -80,11 +82,12 @@ impl FinalProgress {
 
 impl ClientDriver<'_> {
     /// Stops the workloads and starts the final operations. Each client completes its pending
-    /// operation, and waits until none of its requests is in flight.
+    /// operation. Once none of its requests is in flight, it runs the operations in `first`. It
+    /// then lets the time `wait` pass.
     ///
-    /// Only the first `readers` clients go on, once all others have finished. They run the
-    /// operations in `first`. Once the time `wait` has passed, each runs those that `finals_of`
-    /// returns for its number. It repeats each operation of both lists until the outcome is `ok`.
+    /// The first `readers` clients also wait for the pending operations of all others, and then run
+    /// those that `finals_of` returns for their number. A client repeats each operation of both
+    /// lists until the outcome is `ok`.
     ///
     /// A further call, after the clients have finished, starts another round.
     pub fn finish(
@@ -96,26 +99,25 @@ impl ClientDriver<'_> {
     ) {
         let (now, count) = (self.core.now, self.pool.clients.len() as u32);
         self.pool.workloads_ended.get_or_insert(now);
-        self.pool.readers = readers.min(count);
-        self.pool.awaited = count - self.pool.readers;
-
+        self.pool.awaited = count.saturating_sub(readers);
         let ask = |(op, target)| FinalStep::Ask(op, target);
-        let mut of_all = Vec::new();
+        let mut shared = Vec::new();
         // A delayed request of the workload could undo these operations.
         if !first.is_empty() {
-            of_all.push(FinalStep::AwaitOwnRequests);
+            shared.push(FinalStep::AwaitOwnRequests);
         }
-        let mut of_readers = vec![FinalStep::AwaitOthers];
-        of_readers.extend(first.into_iter().map(ask));
+        shared.extend(first.into_iter().map(ask));
         if wait > Duration::ZERO {
-            of_readers.push(FinalStep::Wait(now + wait));
+            shared.push(FinalStep::Wait(now + wait));
         }
         for number in 0..count {
             let client = &mut self.pool.clients[number as usize];
-            client.finals.clone_from(&of_all);
+            client.finals.clone_from(&shared);
             if number < readers {
-                client.finals.extend_from_slice(&of_readers);
+                client.finals.push(FinalStep::AwaitOthers);
                 client.finals.extend(finals_of(number).into_iter().map(ask));
+            } else {
+                client.finals.insert(0, FinalStep::ReleaseReaders);
             }
             let progress = FinalProgress::new(0, now, client.config.attempt_timeout);
             client.state = ClientState::Finishing(progress);
@@ -126,19 +128,15 @@ impl ClientDriver<'_> {
         }
     }
 
-    /// The client has completed its final steps. It may be the last one that the readers wait for.
-    pub(super) fn on_finished(&mut self, number: u32) {
-        let client = &mut self.pool.clients[number as usize];
-        client.state = ClientState::Finished;
-        client.replaced.clear();
-        if number < self.pool.readers {
-            return;
-        }
+    /// Executes [`FinalStep::ReleaseReaders`].
+    pub(super) fn release_readers(&mut self, number: u32) {
+        // The final reads must come after every result of the workload.
+        self.pool.clients[number as usize].replaced.clear();
         self.pool.awaited -= 1;
         if self.pool.awaited > 0 {
             return;
         }
-        for reader in 0..self.pool.readers {
+        for reader in 0..self.pool.clients.len() as u32 {
             let client = &mut self.pool.clients[reader as usize];
             if client.is_awaiting_others()
                 && let ClientState::Finishing(progress) = &mut client.state

@@ -33,9 +33,7 @@ pub(crate) struct ClientPool {
     quiet: QuietWindow,
     /// The hosts that have answered a final operation with a result.
     final_repliers: BTreeSet<NodeId>,
-    /// The clients with a lower number than this send the final operations.
-    readers: u32,
-    /// The number of other clients that have not finished.
+    /// The number of clients that have yet to release the readers.
     awaited: u32,
     /// When the clients stopped their workloads.
     workloads_ended: Option<SimTime>,
@@ -55,7 +53,6 @@ impl ClientPool {
             silences: Vec::new(),
             quiet: QuietWindow::default(),
             final_repliers: BTreeSet::new(),
-            readers: 0,
             awaited: 0,
             workloads_ended: None,
             retry,
@@ -172,7 +169,7 @@ impl Client {
         matches!(&self.last, Some((op, Outcome::Ok(_))) if self.program.is_partial(op))
     }
 
-    /// Whether the client is a reader that has nothing to do before the other clients finish.
+    /// Whether the client is a reader that has nothing to do until the others release it.
     fn is_awaiting_others(&self) -> bool {
         let ClientState::Finishing(progress) = &self.state else { return false };
         let is_idle = self.current.is_none() && self.needs_answer_since.is_none();
