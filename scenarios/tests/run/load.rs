@@ -106,16 +106,33 @@ fn an_overloaded_learner_does_not_count_as_starved() {
     assert!(overloaded > 0);
 }
 
+fn assert_undecided(name: &str, settings: Value, reason: &str) {
+    let record = run(name, settings).record;
+    assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
+    let message = record.message.unwrap();
+    assert!(message.contains("a leader lost its term") && message.contains(reason), "{message}");
+}
+
 /// Each message costs a follower a sync, so its answers to the heartbeats queue up.
 #[test]
 fn a_leader_that_a_saturated_disk_deposes_is_not_blamed() {
     let settings = json!({
-        "params.window": 1_000, "workloads[0].log.barriers": "0%", "network.latency": "1ms",
-        "hosts": [{ "select": "all", "disk": { "latency": "5ms" } }],
+        "params.window": 1_000, "workloads": [{ "log": { "clients": 100 } }],
+        "network": { "latency": "1ms", "transport": "stream" },
+        "hosts": [{ "select": "all", "disk": { "latency": "8ms" } }],
+        "silences": [{ "at": "0s", "for": "1s" }],
     });
-    let record = run("raft/many-reads", settings).record;
-    assert!(record.measures["leader_changes"] > 0.0);
-    assert_ne!(record.verdict, Verdict::Fail, "{:?}", record.message);
+    assert_undecided("raft/many-reads", settings, "the longest queue");
+}
+
+#[test]
+fn a_lost_leader_with_an_excuse_is_no_pass_either() {
+    assert_undecided("raft/bugs/rounds-forgotten", json!({ "network.loss": "1%" }), "were lost");
+    assert_undecided(
+        "raft/bugs/rounds-forgotten",
+        json!({ "params.heartbeat": "140ms" }),
+        "heartbeat",
+    );
 }
 
 #[test]

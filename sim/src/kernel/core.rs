@@ -77,6 +77,8 @@ pub(crate) struct Core {
     pub(crate) healed_at: Option<SimTime>,
     /// When a fast world replaced the base settings.
     pub(crate) fast_since: Option<SimTime>,
+    /// The longest time that a sync has taken, with its wait for earlier ones.
+    pub(crate) longest_sync: Duration,
     /// Present if the caller may move single messages and timers.
     pub(crate) manual: Option<Box<ManualState>>,
     pub(crate) first_success: Option<TrafficMark>,
@@ -146,6 +148,7 @@ impl Core {
             milestones: MilestoneLog::default(),
             healed_at: None,
             fast_since: None,
+            longest_sync: Duration::ZERO,
             manual: None,
             first_success: None,
             latest_activity: None,

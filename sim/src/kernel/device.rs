@@ -51,6 +51,7 @@ impl Kernel {
         let done = cold.device_free_at.max(self.core.now).saturating_add_nanos(takes_ns);
         cold.device_free_at = done;
         cold.planned_syncs.push(PlannedSync { id: sync, usual_ns, done });
+        self.core.longest_sync = self.core.longest_sync.max(done - self.core.now);
         if self.inspects_steps {
             self.write_begins(id, done);
         }

@@ -47,6 +47,13 @@ impl FastWorld {
     }
 }
 
+impl Kernel {
+    /// The longest time that a sync has taken so far, with its wait for earlier ones.
+    pub fn longest_sync(&self) -> Duration {
+        self.core.longest_sync
+    }
+}
+
 /// The times at which the things that a simulation has already scheduled will be over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outstanding {

@@ -15,8 +15,7 @@ use std::time::Duration;
 
 use seedbed_format::Scenario;
 use seedbed_interface::STEADY_PROGRESS;
-use seedbed_sim::SimTime;
-use seedbed_sim::control::Outstanding;
+use seedbed_sim::{HistoryEvent, SimTime};
 
 use super::stable_leader::Leadership;
 use super::unwatched;
@@ -31,15 +30,13 @@ use crate::world::World;
 const EXCHANGES_UNTIL_ESTABLISHED: u32 = 4;
 /// The check looks at the leader this often within the protocol's estimate.
 const LOOKS_PER_ESTIMATE: u32 = 16;
-/// A delay cannot cost a leader its term if it fits into the protocol's estimate this many times.
-const DELAYS_PER_ESTIMATE: u32 = 30;
 /// A system without a queue completes a pending operation within this many exchanges.
 const EXCHANGES_TO_COMPLETE: u32 = 8;
 /// The wait counts as starvation only if it is this many times as long as that.
 const WAIT_PER_COMPLETION: u32 = 10;
 /// A waiting operation starves only if this many others succeed meanwhile. With fewer, the load is
 /// hardly what keeps it waiting.
-const OVERTAKING_OPERATIONS_MIN: u64 = 10;
+const OVERTAKING_OPERATIONS_MIN: usize = 10;
 
 const NO_QUIET_PERIOD: &str = "the run has no quiet period";
 const OVERLOADED: &str = "an operation waited for long, but the system may have been overloaded";
@@ -51,13 +48,11 @@ pub(super) struct SteadyProgress {
     leader: Cell<Option<WatchedLeader>>,
     /// The alarm of the next look at the leader.
     next_look: Cell<Option<Alarm>>,
-    /// Set once a correct system has had a reason to replace its leader.
-    is_leader_excused: Cell<bool>,
     /// The counts at the start of the latest quiet period.
     period: Cell<Option<PeriodStart>>,
     wait: RefCell<Option<LongWait>>,
-    /// Why the run could not judge a long wait.
-    doubt: Cell<Option<&'static str>>,
+    /// Why the run could not judge a long wait or a change of the leader.
+    doubt: RefCell<Option<String>>,
 }
 
 #[derive(Clone, Copy)]
@@ -72,7 +67,6 @@ struct WatchedLeader {
 struct PeriodStart {
     time: SimTime,
     missing_messages: u64,
-    successes: u64,
 }
 
 /// An operation for which a quiet period has waited in vain.
@@ -91,16 +85,15 @@ impl SteadyProgress {
     fn note_period(&self, start: SimTime, world: &World) -> bool {
         let previous = self.period.get();
         if previous.is_none_or(|period| period.time != start) {
-            let (missing_messages, successes) = (missing_messages(world), world.operations().ok);
-            self.period.set(Some(PeriodStart { time: start, missing_messages, successes }));
+            let missing_messages = missing_messages(world);
+            self.period.set(Some(PeriodStart { time: start, missing_messages }));
         }
         previous.is_none()
     }
 
     /// Follows the leader until it is established. From then on, it must stay.
     fn look_at_leader(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
-        if self.is_leader_excused.get() || may_replace_leader(run) {
-            self.is_leader_excused.set(true);
+        if has_reason_for_new_leader(run) {
             return Ok(());
         }
         let (world, now) = (&run.world, run.world.now());
@@ -112,14 +105,7 @@ impl SteadyProgress {
                 Some(WatchedLeader { is_established: now - leader.since >= trial, ..leader })
             }
             (Some(leader), Some(change)) if leader.is_established => {
-                self.is_leader_excused.set(true);
-                let WatchedLeader { leadership, since, .. } = leader;
-                let message = format!(
-                    "a healthy leader did not last\n{} at {since}, and no message was lost, but \
-                     {change}",
-                    leadership.describe()
-                );
-                return run.miss(Claim::Expectation, STEADY_PROGRESS, message);
+                return self.judge_lost_leader(leader, &change, run);
             }
             _ => Leadership::of(world).map(|leadership| WatchedLeader {
                 leadership,
@@ -137,13 +123,36 @@ impl SteadyProgress {
         Ok(())
     }
 
+    fn judge_lost_leader(
+        &self,
+        leader: WatchedLeader,
+        change: &str,
+        run: &mut Run<'_>,
+    ) -> Result<(), RunEnd> {
+        let loss = (missing_messages(&run.world) > 0).then(|| "messages were lost".to_owned());
+        if let Some(excuse) = loss.or_else(|| run.excuse_for_timeout()) {
+            self.note_doubt(&format!("a leader lost its term, but {excuse}"));
+            return Ok(());
+        }
+        let WatchedLeader { leadership, since, .. } = leader;
+        let message = format!(
+            "a healthy leader did not last\n{} at {since}, and no message was lost, but {change}",
+            leadership.describe()
+        );
+        run.miss(Claim::Expectation, STEADY_PROGRESS, message)
+    }
+
+    fn note_doubt(&self, why: &str) {
+        self.doubt.borrow_mut().get_or_insert_with(|| why.to_owned());
+    }
+
     fn judge_wait(&self, run: &mut Run<'_>, alarm: Alarm) -> Result<(), RunEnd> {
         let Some(wait) = self.wait.borrow_mut().take_if(|wait| wait.alarm == alarm) else {
             return Ok(());
         };
         let has_lag = run.world.simulation.backlogs().iter().any(|backlog| backlog.remaining > 0);
         if has_lag || run.world.clients().have_pending_work() {
-            self.doubt.set(Some(OVERLOADED));
+            self.note_doubt(OVERLOADED);
             return Ok(());
         }
         run.miss(Claim::Expectation, STEADY_PROGRESS, wait.message)
@@ -171,21 +180,24 @@ impl Property for SteadyProgress {
         let waited = world.now() - client.since;
         let completion = slowest_exchange(world).saturating_mul(EXCHANGES_TO_COMPLETE);
         let completion = completion.min(waited / WAIT_PER_COMPLETION).max(Duration::from_nanos(1));
-        let overtaking = world.operations().ok - period.successes;
+        let meanwhile =
+            world.records().iter().rev().take_while(|record| record.time > client.since);
+        let overtaking =
+            meanwhile.filter(|record| matches!(record.event, HistoryEvent::Ok(_))).count();
         if missing_messages(world) > period.missing_messages {
-            return self.doubt.set(Some(DISTURBED));
+            return self.note_doubt(DISTURBED);
         }
         // Such a client asks in vain until its own timeout, however light the load is.
         if client.was_undecided {
-            return self.doubt.set(Some(UNDECIDED));
+            return self.note_doubt(UNDECIDED);
         }
         if overtaking < OVERTAKING_OPERATIONS_MIN {
-            return self.doubt.set(Some(OVERLOADED));
+            return self.note_doubt(OVERLOADED);
         }
         let message = format!(
             "an operation starved under load, and completed as soon as the load stopped\n\
              after {} without faults, {}\n\
-             {overtaking} other operations succeeded in that quiet period",
+             {overtaking} other operations succeeded in that time",
             approximate(waited),
             client.description,
         );
@@ -194,9 +206,10 @@ impl Property for SteadyProgress {
     }
 
     fn report(&self, run: &Run<'_>, _: &Measurements) -> Vec<Finding> {
-        let doubt =
-            if self.period.get().is_none() { Some(NO_QUIET_PERIOD) } else { self.doubt.get() };
-        let judgement = match doubt {
+        if self.period.get().is_none() {
+            self.note_doubt(NO_QUIET_PERIOD);
+        }
+        let judgement = match &*self.doubt.borrow() {
             Some(why) => unwatched(run.scenario, STEADY_PROGRESS, why),
             None => Judgement::Held,
         };
@@ -204,15 +217,11 @@ impl Property for SteadyProgress {
     }
 }
 
-/// Whether a correct system may replace its leader. An operator may ask it to, and a slow or busy
-/// disk, link or processor may delay the heartbeats.
-fn may_replace_leader(run: &Run<'_>) -> bool {
+/// Whether the scenario itself may depose a leader: by a fault, or through an operator.
+fn has_reason_for_new_leader(run: &Run<'_>) -> bool {
     let (scenario, world) = (run.scenario, &run.world);
     let has_faults = !scenario.faults.is_empty() || !scenario.buggify.is_off();
-    let has_operator = world.operator.has_interfered || world.finals.has_operator(world.members());
-    let queued = Outstanding::of(world, Duration::ZERO).work - world.now();
-    let is_slow = slowest_exchange(world) + queued > run.progress.estimate / DELAYS_PER_ESTIMATE;
-    has_faults || has_operator || is_slow || missing_messages(world) > 0
+    has_faults || world.operator.has_interfered || world.finals.has_operator(world.members())
 }
 
 /// The number of messages that will never arrive.

@@ -75,6 +75,24 @@ impl Cause {
     }
 }
 
+/// Why heartbeats may have been late in a run without faults. A delay below `harmless` is no reason.
+pub(super) fn why_late(world: &World, contract: &Contract, harmless: Duration) -> Option<String> {
+    let config = world.config();
+    let work = Outstanding::of(world, Duration::ZERO).work - world.now();
+    let delay = slowest_round_trip(world) + world.longest_sync().max(work);
+    if delay > harmless {
+        return Some(format!("a round trip and the longest queue took {}", approximate(delay)));
+    }
+    if hosts_of(config).any(|(_, host)| host.cpu != Cpu::PLAIN) {
+        return Some("a processor may have been saturated".to_owned());
+    }
+    if link_settings(config).any(|link| link.capacity.is_limited()) {
+        return Some("a link may have been saturated".to_owned());
+    }
+    let cause = unsuitable_option(contract).or_else(|| drifting_clock(config));
+    cause.or_else(|| shared_port(config)).map(|cause| cause.evidence)
+}
+
 fn hosts_of(config: &Config) -> impl Iterator<Item = (NodeId, &seedbed_sim::control::HostConfig)> {
     (0..).map(NodeId::host).zip(&config.hosts).filter(|(_, host)| host.present)
 }

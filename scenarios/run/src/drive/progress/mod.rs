@@ -19,7 +19,7 @@ use seedbed_sim::{NodeId, SimTime};
 
 use self::backlogs::BacklogTracker;
 pub(crate) use self::cause::saturated_link;
-use self::cause::{Cause, slowest_round_trip, slowest_sync};
+use self::cause::{Cause, slowest_round_trip, slowest_sync, why_late};
 use super::Run;
 use crate::faults::list;
 use crate::outcome::{Reason, RunEnd};
@@ -43,6 +43,8 @@ pub(crate) const TIMER_HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
 const FAST_LATENCY: Duration = Duration::from_millis(1);
 /// The protocol's estimate has room for at least this many messages of the fast world in a row.
 const LATENCIES_PER_ESTIMATE: u32 = 3_000;
+/// A delay trips no timeout if it fits into the protocol's estimate this many times.
+const HARMLESS_DELAYS_PER_ESTIMATE: u32 = 30;
 
 /// The state of the two stages. All properties of a run share it.
 pub(crate) struct RecoveryProgress {
@@ -216,6 +218,12 @@ impl Run<'_> {
         // One lost message costs a client its attempt timeout.
         let timeouts = self.world.clients().configs().map(|config| config.attempt_timeout);
         self.allowing_for_hardware(timeouts.fold(self.progress.estimate, Duration::max))
+    }
+
+    /// Why a correct protocol may have missed a timeout, although the run has no faults.
+    pub(crate) fn excuse_for_timeout(&self) -> Option<String> {
+        let harmless = self.progress.estimate / HARMLESS_DELAYS_PER_ESTIMATE;
+        why_late(&self.world, &self.progress.contract, harmless)
     }
 
     /// The time since the world has become fast. `None` in the first stage.
