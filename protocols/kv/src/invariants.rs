@@ -26,9 +26,9 @@ const NO_EXPIRY: u64 = u64::MAX;
 /// A host rarely applies more requests at once, so an older one has not caused a mismatch.
 const BATCH_MAX: usize = 16;
 
-/// A check reads a host's whole state. A large one is therefore checked only after one entry for
-/// each this many keys and clients, which keeps the cost of an entry constant.
-const ITEMS_PER_ENTRY: u64 = 64;
+/// A check reads a host's whole state. A large one is therefore checked only after one step or
+/// entry for each this many keys and clients, which keeps their cost constant.
+const ITEMS_PER_STEP: u64 = 64;
 
 /// All invariants. Raft's come first because they detect problems earlier.
 pub(crate) fn all() -> Vec<Box<dyn Invariant<Kv>>> {
@@ -89,10 +89,10 @@ impl Reference {
         }
     }
 
-    /// The least number of entries between two checks of one host.
+    /// The least number of steps and entries between two checks of one host.
     fn stride(&self) -> u64 {
         let items = self.machine.keys.iter().len() + self.clients.len();
-        (items as u64 / ITEMS_PER_ENTRY).max(1)
+        (items as u64 / ITEMS_PER_STEP).max(1)
     }
 
     /// The latest operation that `machine` has executed for each client.
@@ -254,18 +254,25 @@ fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
     let watches = Watch::HANDLED | Watch::CRASHED;
     invariant::<Kv>("state-from-log", about, watches, move |seen, _| match *seen {
         Observation::Handled { host, node } => {
-            let (index, mut reference) = (node.machine().applied(), reference.borrow_mut());
-            let checked = replicas.applied.get_or_insert_with(host, || None);
-            // The reference must see each entry before compaction.
-            reference.catch_up(node);
-            if checked.is_some_and(|checked| index.abs_diff(checked) < reference.stride()) {
+            let index = node.machine().applied();
+            let checked = replicas.checked.get_or_insert_with(host, || None);
+            if checked.is_some_and(|checked| checked.index == index) {
                 return Ok(());
             }
-            *checked = Some(index);
+            // The reference must see each entry before compaction.
+            let mut reference = reference.borrow_mut();
+            reference.catch_up(node);
+            if let Some(LastCheck { index: last, steps_since }) = checked
+                && *steps_since + index.abs_diff(*last) < reference.stride()
+            {
+                *steps_since += 1;
+                return Ok(());
+            }
+            *checked = Some(LastCheck { index, steps_since: 0 });
             replicas.check(host, node, &reference)
         }
         Observation::Crashed { host } => {
-            replicas.applied.insert(host, None);
+            replicas.checked.insert(host, None);
             Ok(())
         }
         _ => Ok(()),
@@ -275,13 +282,21 @@ fn state_from_log(reference: SharedReference) -> Box<dyn Invariant<Kv>> {
 /// The states that the hosts have had.
 #[derive(Default)]
 struct Replicas {
-    /// How far each host had applied the log at its last check.
-    applied: HostMap<Option<Index>>,
+    checked: HostMap<Option<LastCheck>>,
     /// By applied index: the first host that was seen there, and the digest of its state.
     states: Vec<Option<(NodeId, u64)>>,
     /// Each `session_timeout` that a host has had, in nanoseconds. Snapshots spread the effects of
     /// each to other hosts.
     timeouts: VecSet<u64>,
+}
+
+/// The latest check of one host.
+#[derive(Clone, Copy)]
+struct LastCheck {
+    /// How far the host had applied the log.
+    index: Index,
+    /// Its steps with a newer state. They bring the next check even if no further entry comes.
+    steps_since: u64,
 }
 
 impl Replicas {

@@ -249,9 +249,9 @@ impl Raft {
     }
 }
 
-/// A follower gives up a read that the leader has not answered for this many election timeouts.
-/// Reads would otherwise accumulate while the leader's replies are lost. A bound on their number
-/// would also limit the throughput of a healthy cluster.
+/// A follower gives up a read after this many election timeouts. Reads would otherwise accumulate
+/// while it lags, or while the leader's replies are lost. A bound on their number would also limit
+/// the throughput of a healthy cluster.
 const ELECTION_TIMEOUTS_PER_READ: u32 = 4;
 
 /// A client's read at a follower. Times are on the monotonic clock.
@@ -296,9 +296,8 @@ impl Raft {
         }
         let now = ctx.monotonic_clock();
         let patience = self.params.election_timeout_max() * ELECTION_TIMEOUTS_PER_READ;
-        let is_hopeless =
-            |read: &mut FollowerRead| read.read_index.is_none() && now - read.arrived_at > patience;
-        for read in follower.reads.extract_if(.., is_hopeless) {
+        let expired = follower.reads.partition_point(|read| now - read.arrived_at > patience);
+        for read in follower.reads.drain(..expired) {
             ctx.try_elsewhere(read.client, None);
         }
 

@@ -41,7 +41,8 @@ pub(crate) fn presets() -> Vec<Preset> {
 }
 
 impl Raft {
-    /// Whether this leader may send nothing, because its sync has lasted for a whole heartbeat.
+    /// Whether this leader must hold back heartbeats and entries, because
+    /// its sync has lasted for a whole heartbeat.
     #[inline]
     pub(crate) fn is_blocked_by_disk(&self) -> bool {
         self.params.waits_for_disk

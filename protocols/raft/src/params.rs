@@ -59,8 +59,9 @@ options! {
         /// Whether a leader sends entries to its followers while it writes them to its own disk
         /// (thesis, section 10.2.1). `false` adds the leader's disk latency to every commit.
         pub parallel_write: bool = true,
-        /// Whether a leader sends nothing while one of its syncs takes longer than a `heartbeat`, as
-        /// etcd does. If its disk hangs, the followers then replace it after one election timeout.
+        /// Whether a leader sends neither heartbeats nor entries while one of its syncs takes
+        /// longer than a `heartbeat`, as in etcd. If its disk hangs, the followers then replace it
+        /// after one election timeout.
         pub waits_for_disk: bool = false,
         /// Whether a new leader appends a no-op entry (section 8). A leader must commit an entry of
         /// its own term before it can commit earlier entries, serve reads or change the membership.

@@ -333,6 +333,9 @@ impl Raft {
     /// Sends the commit index now, and not only with the next entry or heartbeat. A follower that
     /// lags or is silent gets no further message.
     fn announce_commit(&mut self, ctx: &mut Ctx<'_>) {
+        if self.is_blocked_by_disk() {
+            return;
+        }
         let window = self.params.window;
         for slot in 0..self.leader_mut().progress.len() {
             let progress = &self.leader_mut().progress[slot];

@@ -26,7 +26,7 @@ pub(super) fn check_cluster_fits(
     protocol: &dyn AnyProtocol,
     scenario: &Scenario,
 ) -> Result<(), OptionsError> {
-    let hosts = scenario.nodes.count();
+    let hosts = scenario.nodes.count() + u64::from(scenario.spare);
     if hosts <= UNCHECKED_MAX {
         return Ok(());
     }
@@ -54,8 +54,7 @@ fn bytes_per_pair(protocol: &dyn AnyProtocol, scenario: &Scenario) -> Option<u64
     // Loading a file never starts a program or a process.
     let params = protocol.params(scenario.params_of(protocol.name())).ok()?;
     let is_in_process = protocol.isolation().is_none() && params.programs().is_empty();
-    let is_uniform = scenario.hosts.iter().all(|host| host.params.is_none());
-    if !is_in_process || !is_uniform || !scenario.imports.is_empty() {
+    if !is_in_process || !scenario.imports.is_empty() {
         return None;
     }
     // A protocol that panics does so again in its run, which reports it.

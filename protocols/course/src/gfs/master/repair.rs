@@ -243,9 +243,9 @@ impl Master {
     fn repeat_clone_request(&mut self, ctx: &mut Ctx<'_>, clone: ActiveClone) {
         let ActiveClone { chunk, since, mut source, target } = clone;
         if !self.replicas_of(chunk).contains(&source) {
-            let Some(other) = self.pick_source(chunk, &self.servers_at_clone_limit()) else {
-                return;
-            };
+            let mut unsuitable = self.servers_at_clone_limit();
+            unsuitable.insert(target);
+            let Some(other) = self.pick_source(chunk, &unsuitable) else { return };
             source = other;
             let state = self.chunks.get_mut(&chunk).expect("the chunk is being cloned");
             state.activity = Activity::Cloning { since, source, target };
