@@ -107,6 +107,9 @@ fn a_cluster_whose_nodes_each_know_all_hosts_is_refused_much_sooner() {
         assert!(error.message.contains("an entry for every other"), "{}", error.message);
     }
     assert!(plans(of("gossip")).is_ok());
+    let hosts = json!([{ "select": "n1", "params": { "window": 1 } }]);
+    assert!(plans(json!({ "protocol": "raft", "nodes": 100_000, "hosts": hosts })).is_err());
+    assert!(plans(json!({ "protocol": "raft", "nodes": 3, "spare": 100_000 })).is_err());
 }
 
 #[test]

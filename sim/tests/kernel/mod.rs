@@ -19,6 +19,7 @@ mod nesting;
 mod pause;
 mod process_crash;
 pub(crate) mod puppet;
+mod readers;
 mod runs;
 pub(crate) mod spy;
 mod steps;
