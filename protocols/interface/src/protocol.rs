@@ -322,6 +322,8 @@ pub trait AnyService: Sync {
     fn final_operations(&self, members: &[NodeId]) -> Vec<TargetedOp>;
     /// Whether the final operations read back the data of the workloads.
     fn final_operations_read_data(&self) -> bool;
+    /// Whether the checks also judge the result of an attempt that a retry has replaced.
+    fn checks_late_results(&self) -> bool;
     /// The variants of the operations' type. Empty unless it is an enum.
     fn operation_kinds(&self) -> Vec<&'static str>;
     /// Whether the service tells reads from writes.

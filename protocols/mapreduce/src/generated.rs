@@ -1,6 +1,6 @@
 //! The inputs and jobs of generated scenarios.
 
-use seedbed_common::generate::{Declaration, Json, between, json, maybe, one_of};
+use seedbed_common::generate::{Declaration, Json, RandomKind, between, json, maybe, one_of};
 use seedbed_common::units::Nanos;
 
 /// The word on which the job `poison` crashes.
@@ -37,10 +37,12 @@ pub(crate) fn with_jobs(cluster: &Declaration) -> Declaration {
     // Hundreds of tasks cost several times as much as a usual seed, so they are rare.
     let mut many_reduces = text_job(&Json::Null);
     many_reduces["reduces"] = between(100, 300);
-    many_tasks.extend([
+    let hundreds = [
         one_job(one_byte_files(between(200, 600)), text_job(&Json::Null)),
         one_job(few_files(json!({})), many_reduces),
-    ]);
+    ];
+    let reason = "hundreds of tasks would spend the whole run in the queue of a slow disk";
+    many_tasks.extend(hundreds.map(|fields| fields.without_faults([RandomKind::DiskSlow], reason)));
     let many_tasks = Declaration::one_of(many_tasks);
     let long_word = json!({ "y".repeat(LONG_WORD_BYTES): 2 });
     let long_lines =

@@ -379,6 +379,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::FINAL_OPERATIONS_READ_DATA
     }
 
+    fn checks_late_results(&self) -> bool {
+        S::CHECKS_LATE_RESULTS
+    }
+
     fn operation_kinds(&self) -> Vec<&'static str> {
         operation_kinds::<S>()
     }

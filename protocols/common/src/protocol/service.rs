@@ -113,6 +113,9 @@ pub trait TestableService: Service + Sized {
     /// Whether the final operations read back the data of the workloads. If they do not, a fault of
     /// a host after the workloads gets a warning, unless that host answers a final operation.
     const FINAL_OPERATIONS_READ_DATA: bool = true;
+    /// Whether the checks also judge the result of an attempt that a retry has replaced. That finds
+    /// more bugs, but the checks must then allow for operations of one client that overlap.
+    const CHECKS_LATE_RESULTS: bool = false;
     /// Tells whether an operation only reads. A service that sets this gets separate measures for
     /// the latency of reads and of writes.
     const IS_READ: Option<fn(&Self::Op) -> bool> = None;

@@ -125,6 +125,7 @@ impl TestableService for Broadcast {
     const EXAMPLES: &'static [&'static str] = &["#", "read"];
     const MAIN_MEASURES: &'static [&'static str] = &["spread_time_ns"];
     const OPTIONAL_OPERATIONS: &'static [&'static str] = &["Withdraw"];
+    const CHECKS_LATE_RESULTS: bool = true;
 
     compile_once!();
 

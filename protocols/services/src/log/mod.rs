@@ -269,6 +269,7 @@ impl TestableService for Log {
     const IS_READ: Option<fn(&Self::Op) -> bool> =
         Some(|op| matches!(op, LogOp::Read | LogOp::Barrier));
     const EXAMPLES: &'static [&'static str] = &["#", "read"];
+    const CHECKS_LATE_RESULTS: bool = true;
 
     compile_once!();
 

@@ -15,7 +15,8 @@ pub(crate) fn complete_history(world: &World) -> Cow<'_, ClientHistory> {
 
 /// Like [`complete_history`], but drops the final operations among the first `count` records.
 pub(super) fn without_finals_before(count: usize, world: &World) -> Cow<'_, ClientHistory> {
-    let (records, late) = (world.records(), world.late_results());
+    let records = world.records();
+    let late = if world.service.checks_late_results() { world.late_results() } else { &[] };
     if late.is_empty() && count == 0 {
         return Cow::Borrowed(records);
     }
