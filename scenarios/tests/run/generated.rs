@@ -26,6 +26,14 @@ fn a_total_loss_outside_the_core_is_no_failure_of_progress() {
     passing_saved("spanner", 3_278_420_695_614_393);
 }
 
+/// In the first, a client chased a leadership that the operator kept moving. In the second, the
+/// operator itself kept naming a successor that was no voter.
+#[test]
+fn an_operation_that_the_hosts_refuse_does_not_count_as_starved() {
+    passing_saved("raft", 1_462_851);
+    passing_saved("raft", 1_464_377);
+}
+
 /// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may test nothing.
 fn assert_generated_seeds_pass(settings: &Value) {
     let plan = try_plan("suites/generated.base", settings);

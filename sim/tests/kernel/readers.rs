@@ -44,7 +44,7 @@ fn the_reader_waits_for_all_writes_and_every_client_waits_for_convergence() {
         world.sim.add_client(Box::new(Writer(op)), config, at(10));
     }
     let finals = |_| vec![(Value::new(READ), Target::Host(N1))];
-    world.stop_at(100).kernel_mut().clients_mut().finish(Vec::new(), ms(200), 1, &finals);
+    world.stop_at(100).clients_mut().finish(Vec::new(), ms(200), 1, &finals);
     world.until(2_000);
     assert!(world.sim.clients().have_finished());
 

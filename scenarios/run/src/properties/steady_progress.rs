@@ -41,11 +41,14 @@ const OVERTAKING_OPERATIONS_MIN: usize = 10;
 const NO_QUIET_PERIOD: &str = "the run has no quiet period";
 const OVERLOADED: &str = "an operation waited for long, but the system may have been overloaded";
 const DISTURBED: &str = "an operation waited for long, but its messages may have been lost";
-const UNDECIDED: &str = "an operation waited for long, but a host had lost track of its outcome";
+const DECLINED: &str = "an operation waited for long, but the hosts declined it";
+const NEW_LEADER: &str = "an operation waited for long, but the leader kept changing";
 
 #[derive(Default)]
 pub(super) struct SteadyProgress {
     leader: Cell<Option<WatchedLeader>>,
+    /// The latest look that has found a leader gone.
+    leader_lost_at: Cell<SimTime>,
     /// The alarm of the next look at the leader.
     next_look: Cell<Option<Alarm>>,
     /// The counts at the start of the latest quiet period.
@@ -93,18 +96,20 @@ impl SteadyProgress {
 
     /// Follows the leader until it is established. From then on, it must stay.
     fn look_at_leader(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
-        if has_reason_for_new_leader(run) {
-            return Ok(());
-        }
         let (world, now) = (&run.world, run.world.now());
         let trial = slowest_exchange(world).saturating_mul(EXCHANGES_UNTIL_ESTABLISHED);
         let watched = self.leader.take();
         let end = watched.and_then(|leader| leader.leadership.describe_end(world));
+        if end.is_some() {
+            self.leader_lost_at.set(now);
+        }
         self.leader.set(match (watched, end) {
             (Some(leader), None) => {
                 Some(WatchedLeader { is_established: now - leader.since >= trial, ..leader })
             }
-            (Some(leader), Some(change)) if leader.is_established => {
+            (Some(leader), Some(change))
+                if leader.is_established && !has_reason_for_new_leader(run) =>
+            {
                 return self.judge_lost_leader(leader, &change, run);
             }
             _ => Leadership::of(world).map(|leadership| WatchedLeader {
@@ -187,9 +192,14 @@ impl Property for SteadyProgress {
         if missing_messages(world) > period.missing_messages {
             return self.note_doubt(DISTURBED);
         }
-        // Such a client asks in vain until its own timeout, however light the load is.
-        if client.was_undecided {
-            return self.note_doubt(UNDECIDED);
+        // A host may decline an operation for good, or lose track of it. Its client then asks in
+        // vain until its own timeout, however light the load is.
+        if client.was_refused || client.was_undecided {
+            return self.note_doubt(DECLINED);
+        }
+        // An operator may move the leadership faster than a client can follow it.
+        if self.leader_lost_at.get() > client.since + waited / 2 {
+            return self.note_doubt(NEW_LEADER);
         }
         if overtaking < OVERTAKING_OPERATIONS_MIN {
             return self.note_doubt(OVERLOADED);
