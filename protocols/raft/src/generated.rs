@@ -49,10 +49,15 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
         .workloads(with_some_readers(clients.clone()))
         .crowds([crowd])
         .checks(["promised"]);
+    // Only a steady stream of writes keeps a new member from catching up.
+    let mut writers = generated_crowd();
+    writers["log"]["reads"] = json!("0%");
+    writers["log"]["barriers"] = one_of(["0%", "0%", "0%", "60%"]);
     let with_operator = usual
         .clone()
         .without_faults([RandomKind::BitRot], "the voters may need a host that bit rot has stopped")
-        .workloads([clients, operator]);
+        .workloads([clients, operator])
+        .crowds([writers]);
     let mut alternatives = vec![usual.clone(), usual];
     if params.noop {
         alternatives.push(with_operator);

@@ -69,9 +69,9 @@ const REGIMES: [(u64, Traits); 9] = [
     (2, Traits { is_long: true, ..USUAL }),
     (7, Traits { load: Load::Crowd, ..STEADY }),
     (1, Traits { load: Load::Crowd, is_distant: true, ..STEADY }),
-    (8, Traits { load: Load::Busy, is_distant: true, ..STEADY }),
     (2, Traits { is_long: true, ..STEADY }),
     (1, Traits { is_long: true, is_distant: true, ..STEADY }),
+    (14, Traits { load: Load::Busy, is_distant: true, ..STEADY }),
 ];
 
 /// The load, the distances and the length of one scenario. Times are in nanoseconds.
