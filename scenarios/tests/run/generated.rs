@@ -34,6 +34,12 @@ fn an_operation_that_the_hosts_refuse_does_not_count_as_starved() {
     passing_saved("raft", 1_464_377);
 }
 
+/// The read went to random hosts of the core, and timed out before it could follow their hint.
+#[test]
+fn a_final_read_of_any_host_reaches_a_leader_outside_the_core() {
+    passing_saved("kv", 1_476_299);
+}
+
 /// Runs 30 generated scenarios. As in a sweep, up to a quarter of them may test nothing.
 fn assert_generated_seeds_pass(settings: &Value) {
     let plan = try_plan("suites/generated.base", settings);

@@ -356,10 +356,14 @@ impl ClientDriver<'_> {
             let outcome = if doubtful { Outcome::Info } else { Outcome::Fail };
             return self.end_with_answer(number, outcome);
         }
-        // The pause may outlast the timeout of a final read, whose repetition would start at the
-        // same host again. The read therefore follows the redirect of that host at once.
-        let is_first_stop = current.last && current.target == Target::Preferred(host);
-        let is_urgent = is_first_stop && client.believed_leader.is_some();
+        // The pause may outlast the timeout of a final read, whose repetition would forget the
+        // hint. The read therefore follows the redirect of its first host at once.
+        let is_first_stop = match current.target {
+            Target::Preferred(first) => first == host,
+            Target::Any => current.attempt == 1,
+            Target::Host(_) | Target::Leader => false,
+        };
+        let is_urgent = current.last && is_first_stop && client.believed_leader.is_some();
         let pause = if is_urgent { Duration::ZERO } else { self.pause_of(number) };
         self.retry_after(number, pause);
     }
