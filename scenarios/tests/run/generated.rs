@@ -30,8 +30,12 @@ fn a_total_loss_outside_the_core_is_no_failure_of_progress() {
 /// operator itself kept naming a successor that was no voter.
 #[test]
 fn an_operation_that_the_hosts_refuse_does_not_count_as_starved() {
-    passing_saved("raft", 1_462_851);
-    passing_saved("raft", 1_464_377);
+    for seed in [1_462_851, 1_464_377] {
+        let run = try_run(&format!("../tests/samples/generated/raft-{seed}"), json!({}), seed);
+        let record = run.unwrap_or_else(|errors| panic!("{errors}")).record;
+        assert_ne!(record.verdict, Verdict::Fail, "{:?}", record.message);
+        assert!(record.checks.unwrap().skipped["steady-progress"].contains("declined"));
+    }
 }
 
 /// The read went to random hosts of the core, and timed out before it could follow their hint.

@@ -13,7 +13,7 @@ use crate::raft::driver::{Plan, run};
 /// Each bug must be caught within this number of seeds.
 const SEEDS: u64 = 300;
 
-/// These bugs need a scripted situation or a disk fault. A library scenario covers each of them.
+/// These bugs need a scripted situation, a disk fault or load. A library scenario covers each.
 const BY_SCENARIO: &[Bug] = &[
     // Its scenario disables `election-quorum`, which fails before there are two leaders.
     Bug::StaleVoteCounted,
@@ -43,6 +43,8 @@ const BY_SCENARIO: &[Bug] = &[
     Bug::ChunksNotKept,
     Bug::ReadIdsReused,
     Bug::StallNeverEnds,
+    Bug::RoundsForgotten,
+    Bug::LearnerNeedsAllCommits,
 ];
 
 /// The conditions that expose a bug fastest.
