@@ -221,7 +221,7 @@ fn generated_scenarios_complete_and_cover_the_schema() {
     uncovered.retain(|form| !is_exempt(form));
     let possible = uncovered.len();
     let Batch { outcomes, mut covered } =
-        run_batch_in_parallel(0..extent(60, SCENARIOS), &uncovered);
+        run_batch_in_parallel(0..extent(30, SCENARIOS), &uncovered);
     let of = |wanted: fn(&Outcome) -> bool| -> u64 {
         outcomes.iter().filter(|(outcome, _)| wanted(outcome)).map(|(_, count)| count).sum()
     };

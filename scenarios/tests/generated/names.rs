@@ -45,6 +45,9 @@ impl Names {
             !["stable-leader", "steady-progress", "steady-traffic", "operations-resume"]
                 .contains(&name.as_str())
         });
+        // Only a search has a value for these, so most scenarios would be refused.
+        let mut measures = names(&catalog.measures);
+        measures.retain(|name| !name.starts_with("search_"));
         let invariants = names(&entry.invariants);
         let properties =
             [&invariants[..], &checkers, &bounds, &names(&catalog.properties)].concat();
@@ -57,7 +60,7 @@ impl Names {
             properties,
             checkers,
             bounds,
-            measures: names(&catalog.measures),
+            measures,
             params: BTreeMap::new(),
             workloads: BTreeMap::new(),
             examples: BTreeMap::new(),

@@ -114,7 +114,21 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
             fields.insert(key.to_owned(), value);
         }
     }
+    let mut scenario = scenario;
+    add_deadlines(&mut scenario);
     scenario
+}
+
+/// The schema lets a milestone omit `within`, but only one after the heal may do so.
+fn add_deadlines(scenario: &mut Value) {
+    let checks = scenario.get_mut("checks").and_then(Value::as_array_mut);
+    for check in checks.into_iter().flatten() {
+        if let Some(Value::Object(milestone)) = check.get_mut("milestone")
+            && milestone.get("after").is_none_or(|after| after != "heal")
+        {
+            milestone.entry("within").or_insert("3s".into());
+        }
+    }
 }
 
 fn search_stage(draw: &mut Draw) -> Value {
