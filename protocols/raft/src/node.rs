@@ -101,6 +101,7 @@ pub struct Raft {
 /// A node's role in the current term, with the state of that role (figure 4).
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[expect(clippy::large_enum_variant, reason = "a host has one role, and a box would slow a leader")]
 pub enum Role {
     /// Responds to candidates and leaders.
     Follower(Follower),

@@ -59,7 +59,7 @@ options! {
         /// `timeout`.
         #[range("1ms..1000h", usual = "10ms..5s")]
         pub attempt_timeout: Option<Nanos> = None,
-        /// After the heal, the final reads also get this many keys several times, from random hosts.
+        /// After the heal, each reader also gets this many keys several times, from random hosts.
         /// This finds stale copies that the final `read-all` bypasses, such as those in a cache.
         /// With `"read_level": "serial"`, `linearizable` judges no other final reads.
         #[range("0..1000", usual = "0..10")]

@@ -75,7 +75,7 @@ impl Cause {
     }
 }
 
-/// Why heartbeats may have been late in a run without faults. A delay below `harmless` is no reason.
+/// Why heartbeats may have been late in a run without faults. A `harmless` delay is no reason.
 pub(super) fn why_late(world: &World, contract: &Contract, harmless: Duration) -> Option<String> {
     let config = world.config();
     let work = Outstanding::of(world, Duration::ZERO).work - world.now();
