@@ -114,7 +114,6 @@ pub fn write(schema: &Value, names: &Names, number: u64, missing: &Forms) -> Val
             fields.insert(key.to_owned(), value);
         }
     }
-    let mut scenario = scenario;
     add_deadlines(&mut scenario);
     scenario
 }
