@@ -101,7 +101,9 @@ fn an_overloaded_learner_does_not_count_as_starved() {
     for seed in 0..extent(3, 20) {
         let record = plan.run(seed, &RunOptions::default()).record;
         assert_ne!(record.verdict, Verdict::Fail, "seed {seed}: {:?}", record.message);
-        overloaded += u32::from(record.message.is_some_and(|why| why.contains("overloaded")));
+        if record.message.is_some_and(|why| why.contains("overloaded")) {
+            overloaded += 1;
+        }
     }
     assert!(overloaded > 0);
 }
