@@ -119,8 +119,8 @@ impl ClientDriver<'_> {
         if client.current.is_some() {
             return;
         }
-        if client.needs_answer_since.is_some() && self.repeat_operation(number) {
-            return;
+        if client.needs_answer_since.is_some() {
+            self.await_later_answer(number);
         }
         let client = &mut self.pool.clients[number as usize];
         match &mut client.state {
@@ -220,7 +220,7 @@ impl ClientDriver<'_> {
         let usual_deadline = now + self.adapt_timeout(number, timeout);
         let (due, deadline, is_retry) = match occasion {
             Occasion::Due(due) => (due, usual_deadline, false),
-            Occasion::Retry { due, deadline } => (due, deadline, true),
+            Occasion::Retry { due, deadline } => (due, deadline.unwrap_or(usual_deadline), true),
             Occasion::Final => (now, usual_deadline, false),
         };
         let event = HistoryEvent::Invoke { op: op.clone(), intended: due, is_retry };
@@ -376,9 +376,10 @@ impl ClientDriver<'_> {
         };
         current.doubtful = true;
         current.waiting = false;
-        match self.pool.retry {
-            Retry::Never => self.end(number, Outcome::Info),
-            Retry::SameOperation => self.retry_after(number, self.pause_of(number)),
+        if self.pool.retry == Retry::Never && client.needs_answer_since.is_none() {
+            self.end(number, Outcome::Info);
+        } else {
+            self.retry_after(number, self.pause_of(number));
         }
     }
 
@@ -399,8 +400,13 @@ impl ClientDriver<'_> {
         let Some(current) = client.current.as_mut().filter(is_wanted) else {
             return;
         };
-        if current.waiting && self.pool.retry == Retry::Never {
-            return self.replace_operation(number);
+        if (current.waiting || current.doubtful) && self.pool.retry == Retry::Never {
+            // Without a repetition, only a request that may still get its answer is worth a wait.
+            let is_waiting = current.waiting;
+            if !self.replace_operation(number, Outcome::Info) && !is_waiting {
+                self.end(number, Outcome::Info);
+            }
+            return;
         }
         current.doubtful |= current.waiting;
         // If the client kept a silent leader, it would return to it after every other host. It
@@ -462,7 +468,12 @@ impl ClientDriver<'_> {
         if self.extend_timeout(number, op) {
             return;
         }
-        self.end_without_answer(number, if undecided { Outcome::Info } else { Outcome::Fail });
+        let outcome = if undecided { Outcome::Info } else { Outcome::Fail };
+        let needs_answer = self.pool.clients[number as usize].needs_answer_since.is_some();
+        if needs_answer && self.replace_operation(number, outcome.clone()) {
+            return;
+        }
+        self.end_without_answer(number, outcome);
         let client = &mut self.pool.clients[number as usize];
         if let ClientState::Finishing(progress) = &mut client.state
             && is_unanswered_final

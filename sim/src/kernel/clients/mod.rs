@@ -221,8 +221,9 @@ enum ClientState {
 enum Occasion {
     /// The workload has scheduled it for this time.
     Due(SimTime),
-    /// It replaces an unanswered operation, and inherits its times.
-    Retry { due: SimTime, deadline: SimTime },
+    /// It replaces an unanswered operation, and inherits its times. In a quiet period it gets a
+    /// new deadline.
+    Retry { due: SimTime, deadline: Option<SimTime> },
     /// It is a final operation.
     Final,
 }

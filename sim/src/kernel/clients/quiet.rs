@@ -1,23 +1,22 @@
 //! The clients in a quiet period: each repeats its operation until a host answers it.
 //!
 //! A client usually gives up at its timeout, so one operation could starve without any violation.
-//! With retries, it now keeps the id of the operation. Without them, its workload supplies a new
-//! operation of the same kind.
+//! If the service deduplicates requests, the client now keeps the id of the operation. Otherwise it
+//! replaces the operation, as in `retries.rs`.
 
 use std::time::Duration;
 
 use crate::kernel::clients::driver::ClientDriver;
-use crate::kernel::clients::{ClientEvent, ClientState, Occasion};
+use crate::kernel::clients::{ClientEvent, ClientState};
 use crate::kernel::events::InternalEvent;
 use crate::node::Retry;
-use crate::node::client::ClientView;
 use crate::util::time::SimTime;
 
 /// A timeout is at least the time for which the client has tried, divided by this number. No
 /// timeout can therefore stay too short for a slow system.
 const WAIT_PER_TIMEOUT: u32 = 8;
 /// After this many answers with an unknown outcome, the client takes its session for expired. It
-/// then repeats the operation as a client without retries does.
+/// then replaces the operation.
 const UNKNOWN_ANSWERS_MAX: u64 = 3;
 
 /// The latest quiet period.
@@ -90,27 +89,16 @@ impl ClientDriver<'_> {
         true
     }
 
-    /// The client's last operation has ended without the answer that it needs. Returns true if the
-    /// client has begun a repetition.
+    /// The client's last operation has ended without the answer that it needs, and its workload
+    /// could not repeat it. An answer to any later operation will do, if the workload has more.
     #[cold]
-    pub(super) fn repeat_operation(&mut self, number: u32) -> bool {
-        self.client_rng(number);
-        let members = &self.core.shared.members;
+    pub(super) fn await_later_answer(&mut self, number: u32) {
         let client = &mut self.pool.clients[number as usize];
-        let view = ClientView { number, generation: client.generation, members };
-        let last = client.last.as_ref().expect("only an operation needs an answer");
-        let rng = client.rng.as_mut().expect("made above");
-        if let Some((op, target)) = client.program.repeat(&view, last, rng) {
-            self.invoke(number, op, target, Occasion::Due(self.core.now));
-            return true;
-        }
-        // An answer to any later operation of the workload will do, if it has more.
         if !matches!(client.state, ClientState::Working) {
             client.needs_answer_since = None;
         } else if client.due.is_empty() {
             // That operation does not wait for the rate.
             client.due.push_back(self.core.now);
         }
-        false
     }
 }

@@ -4,6 +4,8 @@
 //! accepts that the operation may happen twice. In the history, each try is therefore an operation
 //! of its own, and the unanswered ones have an unknown outcome. If such a try gets a result after
 //! all, that is a [`LateResult`].
+//!
+//! In a quiet period every client retries in this way, and no timeout makes it give up.
 
 use std::time::Duration;
 
@@ -29,7 +31,7 @@ pub(super) struct Patience {
 
 impl Patience {
     fn time(self, config: &ClientConfig) -> Duration {
-        self.learned.unwrap_or(config.timeout / 2)
+        self.learned.unwrap_or((config.timeout / 2).min(config.attempt_timeout.saturating_mul(4)))
     }
 
     /// An attempt has succeeded after the time `took`.
@@ -50,41 +52,44 @@ impl Patience {
 }
 
 impl Client {
-    /// The time after which the client replaces its current operation, if it ever does. Final
-    /// operations and those of a quiet period are repeated by rules of their own.
+    /// The time after which the client replaces its current operation before its timeout, if it
+    /// ever does. Final operations are repeated by rules of their own.
     #[inline]
     pub(super) fn time_until_retry(&self) -> Option<Duration> {
-        let is_ordinary = self.needs_answer_since.is_none() && !self.current.as_ref()?.last;
-        (self.config.retries && is_ordinary).then(|| self.patience.time(&self.config))
+        let is_final = self.current.as_ref()?.last;
+        (self.config.retries && !is_final).then(|| self.patience.time(&self.config))
     }
 }
 
 impl ClientDriver<'_> {
-    /// Abandons the current operation and sends a repetition. If the workload cannot repeat it, the
-    /// client goes on waiting.
+    /// Ends the current operation with `outcome`, and sends a repetition. Does nothing and returns
+    /// false if the workload cannot repeat it.
     #[cold]
-    pub(super) fn replace_operation(&mut self, number: u32) {
+    pub(super) fn replace_operation(&mut self, number: u32, outcome: Outcome<Value>) -> bool {
         self.client_rng(number);
         let client = &mut self.pool.clients[number as usize];
-        let Some(&PendingOperation { id, ref op, due, deadline, .. }) = client.current.as_ref()
+        let Some(&PendingOperation { id, ref op, due, deadline, last: false, .. }) =
+            client.current.as_ref()
         else {
-            return;
+            return false;
         };
-        if client.needs_answer_since.is_some() {
-            return;
-        }
-        let members = &self.core.shared.members;
-        // The unknown outcome ends the client's session.
-        let view = ClientView { number, generation: client.generation + 1, members };
+        // An unknown outcome ends the client's session.
+        let is_unknown = matches!(outcome, Outcome::Info);
+        let generation = if is_unknown { client.generation + 1 } else { client.generation };
+        let view = ClientView { number, generation, members: &self.core.shared.members };
         let rng = client.rng.as_mut().expect("made above");
-        let Some((op, target)) = client.program.repeat(&view, &(op.clone(), Outcome::Info), rng)
+        let Some((op, target)) = client.program.repeat(&view, &(op.clone(), outcome.clone()), rng)
         else {
-            return;
+            return false;
         };
-        client.replaced.insert(id.number, client.generation);
+        if is_unknown {
+            client.replaced.insert(id.number, client.generation);
+        }
+        let deadline = client.needs_answer_since.is_none().then_some(deadline);
         self.core.event(tag::RETRY | u64::from(number), id.number);
-        self.end_without_answer(number, Outcome::Info);
+        self.end_without_answer(number, outcome);
         self.invoke(number, op, target, Occasion::Retry { due, deadline });
+        true
     }
 
     /// Handles the reply to an operation that has already ended.
