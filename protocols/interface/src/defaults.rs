@@ -33,6 +33,9 @@ pub struct ScenarioDefaults {
     /// Whether `boot_spread` is 0, because the protocol never repeats a message, and so cannot cope
     /// with a receiver that has not booted yet.
     pub boots_at_once: bool,
+    /// Whether `network.transport` is `stream`, because the real system runs on TCP, and so its
+    /// timeouts are far too long to make up for a lost message.
+    pub runs_on_streams: bool,
     /// The value of `inputs`. By the general rule there are none.
     pub inputs: Option<Json>,
     /// The value of `workloads`. The general rule is a light load of the service's first workload.

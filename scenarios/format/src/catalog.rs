@@ -45,6 +45,9 @@ pub type RolesCheck = dyn Fn(&Value, &dyn Fn(&str) -> u64) -> Option<String> + S
 /// The defaults of a protocol's scenarios, with the general rules applied.
 pub type DefaultsOf = dyn Fn(&ScenarioOutline<'_>) -> ScenarioDefaults + Send + Sync;
 
+/// The completion time of a protocol's contract, for these params and this number of hosts.
+pub type CompletionTimeOf = dyn Fn(&Value, u64) -> std::time::Duration + Send + Sync;
+
 /// The hosts that an operation names.
 pub type HostsOf = dyn Fn(&Value) -> Vec<u32> + Send + Sync;
 
@@ -174,6 +177,19 @@ pub struct MissingProtocols {
 }
 
 impl Catalog {
+    /// The schema of a workload's options. `null` if none of the protocols has that workload.
+    pub(crate) fn workload_schema<'a>(
+        &self,
+        mut protocols: impl Iterator<Item = &'a str>,
+        workload: &str,
+    ) -> &Value {
+        let entry = protocols.find_map(|name| {
+            let service = self.services.get(self.protocols.get(name)?.service.as_ref()?)?;
+            service.workloads.iter().find(|entry| entry.name == workload)
+        });
+        entry.map_or(&Value::Null, |entry| &entry.schema)
+    }
+
     /// The message and the help of the error about a protocol that is not in this catalog.
     pub(crate) fn unknown_protocol(&self, name: &str) -> (String, String) {
         if let Some(missing) = &self.missing
@@ -217,6 +233,8 @@ pub struct ProtocolEntry {
     pub has_reads: bool,
     /// Supplies the fields that a scenario leaves out.
     pub defaults: Option<Callback<DefaultsOf>>,
+    /// The time in which it expects to serve its clients again after a fault.
+    pub completion_time: Option<Callback<CompletionTimeOf>>,
     /// Validates `params`.
     pub params: Option<OptionsCheck>,
     /// The JSON schema of `params`, with their ranges; `null` if it has none.

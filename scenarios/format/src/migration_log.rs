@@ -11,6 +11,8 @@ pub(crate) struct MigrationLog {
     pub(crate) notes: Vec<(Path, String)>,
     /// Whether the file spells anything as the current format does not.
     pub(crate) has_old_spelling: bool,
+    /// Whether the file keeps the defaults of version 1.
+    pub(crate) has_old_defaults: bool,
 }
 
 impl MigrationLog {

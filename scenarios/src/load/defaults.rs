@@ -1,9 +1,11 @@
 //! The general rules for the fields that neither a scenario nor its protocol supplies.
 
-use crate::run::NO_ROLE;
+use std::time::Duration;
 
 use seedbed_interface::{AnyProtocol, AnyService, Contract, ScenarioDefaults, ScenarioOutline};
 use serde_json::{Value, json};
+
+use crate::run::NO_ROLE;
 
 /// At this rate, these clients keep up until an operation takes about half a second.
 const CLIENTS: u32 = 10;
@@ -29,6 +31,16 @@ pub(super) fn defaults_of(
         workloads: own.workloads.or_else(|| light_workload(protocol.service(), contract)),
         aftermath: own.aftermath.or(Some(contract.recovery_time())),
         ..own
+    }
+}
+
+/// A generated scenario has datagrams unless it says otherwise, because they give more faults.
+pub(super) fn keep_datagrams(protocol: &dyn AnyProtocol, scenario: &mut Value) {
+    let outline = ScenarioOutline { hosts: 1, params: &Value::Null, last_fault: Duration::ZERO };
+    let network = &scenario["network"];
+    let is_open = network.is_null() || (network.is_object() && network["transport"].is_null());
+    if is_open && (protocol.info().defaults)(&outline).runs_on_streams {
+        scenario["network"]["transport"] = json!("datagram");
     }
 }
 

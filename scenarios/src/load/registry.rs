@@ -23,7 +23,7 @@ use crate::format::{
 };
 use crate::generate::Generator;
 use crate::load::Reachable;
-use crate::load::defaults::defaults_of;
+use crate::load::defaults::{defaults_of, keep_datagrams};
 use crate::load::importer::{ImportFn, permissions_of};
 use crate::load::launcher::Launcher;
 use crate::load::library::{DiskAndLibrary, Library};
@@ -384,19 +384,24 @@ fn callbacks(protocol: Protocol) -> ProtocolEntry {
         let params = read(given).or_else(|| read(&Value::Null)).expect("default params");
         contract_of(&*params, hosts)
     };
-    let contract_for_defaults = contract.clone();
+    let (contract_for_defaults, contract_for_time) = (contract.clone(), contract.clone());
     let generator = LazyLock::new(move || Generator::new(protocol));
     ProtocolEntry {
         tolerance: Some(Callback(Arc::new(move |given, hosts| contract(given, hosts).tolerance))),
         defaults: Some(Callback(Arc::new(move |outline| {
             defaults_of(protocol, &contract_for_defaults(outline.params, outline.hosts), outline)
         }))),
+        completion_time: Some(Callback(Arc::new(move |given, hosts| {
+            contract_for_time(given, hosts).completion_time
+        }))),
         check_roles: Some(Callback(Arc::new(move |given, count| {
             read_for_roles(given)?.check_roles(count).err()
         }))),
         completion: Some(Callback(Arc::new(
             move |scenario: &mut Value, request: &GenerateRequest<'_>| {
-                generator.complete(scenario, request)
+                generator.complete(scenario, request)?;
+                keep_datagrams(protocol, scenario);
+                Ok(())
             },
         ))),
         ..ProtocolEntry::default()

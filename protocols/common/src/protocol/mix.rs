@@ -229,7 +229,7 @@ macro_rules! workload_options {
                 $vis timeout: $crate::units::Nanos = $crate::units::Nanos::from_secs($timeout),
                 /// Whether a client tries again if a host stays silent, as a real client would. The
                 /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
-                $vis retries: bool = false,
+                $vis retries: bool = true,
                 /// Whether the operations of a client arrive at nearly even intervals instead of at
                 /// random. They then wait for each other only if the system falls behind the rate.
                 $vis even: bool = false,

@@ -75,8 +75,8 @@ use seedbed_common::parts::roles::NODE;
 use seedbed_common::units::Nanos;
 use seedbed_common::{
     AnyProtocol, Backlog, Contract, Exemption, Guarantee, NamedSelector, OPERATIONS_RESUME,
-    OptionsError, Properties, Protocol, ProtocolInfo, Status, Tolerance, default_contract, entry,
-    options,
+    OptionsError, Properties, Protocol, ProtocolInfo, ScenarioDefaults, Status, Tolerance,
+    default_contract, entry, options,
 };
 use seedbed_raft::{Raft, RaftParams, reported_milestones};
 use seedbed_sim::{Context, Milestone, NodeId, Rng, View};
@@ -157,6 +157,7 @@ impl Protocol for Chubby {
             REPLICA,
             (STORE, "the guarded store; by default, the last `node` host"),
         ],
+        defaults: |_| ScenarioDefaults { runs_on_streams: true, ..ScenarioDefaults::default() },
         ..ProtocolInfo::new(
             "chubby",
             "a lock service with sessions, sequencers and caches (Burrows)",

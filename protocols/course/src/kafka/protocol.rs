@@ -58,6 +58,7 @@ impl Protocol for Kafka {
         ],
         defaults: |outline| ScenarioDefaults {
             roles: Some(json!({ "broker": outline.hosts })),
+            runs_on_streams: true,
             ..ScenarioDefaults::default()
         },
         ..ProtocolInfo::new("kafka", "Kafka: in-sync replicas, transactions and consumer groups")

@@ -479,7 +479,7 @@ options! {
         pub timeout: Nanos = Nanos::from_secs(1),
         /// Whether a client tries again if a host stays silent, as a real client would. The
         /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
-        pub retries: bool = false,
+        pub retries: bool = true,
     }
 }
 

@@ -8,12 +8,14 @@ use std::time::Duration;
 use seedbed_interface::{ScenarioDefaults, ScenarioOutline};
 use serde_json::{Value, json};
 
+use super::clients::fit_clients;
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
-use crate::faults::{FaultSpec, SequenceStep};
+use crate::faults::{FaultKind, FaultSpec, RandomKind, SequenceStep};
 use crate::hosts::{HostSet, Nodes};
 use crate::measure_names::{TIME_TO_CONVERGE, measure_name};
+use crate::migrate::write_old_defaults;
 use crate::placement::Placement;
 use crate::spec::Scenario;
 use crate::units::Nanos;
@@ -33,32 +35,62 @@ pub(crate) fn decode_completed(
     catalog: &Catalog,
 ) -> Result<Scenario, Errors> {
     let written = document.decode()?;
-    let missing = missing_fields(&written, document, catalog);
-    if missing.is_empty() {
-        return Ok(written);
-    }
+    let period = FaultPeriod::of_scenario(&written);
+    let defaults = defaults_of(&written, &period, catalog);
+    let has_streams = defaults.runs_on_streams && use_streams(&written, &mut document.value);
     let mut defaulted = Vec::new();
-    for (key, value) in missing {
+    for (key, value) in missing_fields(&written, document, defaults, &period) {
         document.value[key] = value;
         defaulted.push(key);
     }
-    Ok(Scenario { defaulted, ..document.decode()? })
+    let mut scenario = written;
+    if has_streams || !defaulted.is_empty() {
+        write_old_defaults(document, catalog);
+        scenario = Scenario { defaulted, ..document.decode()? };
+    }
+    if fit_clients(&mut document.value, &scenario, catalog) {
+        scenario = Scenario { defaulted: scenario.defaulted, ..document.decode()? };
+    }
+    Ok(scenario)
+}
+
+/// The defaults of the protocol that needs the longest aftermath.
+fn defaults_of(scenario: &Scenario, period: &FaultPeriod, catalog: &Catalog) -> ScenarioDefaults {
+    let of_protocol = |name: &str| {
+        let defaults = catalog.protocols.get(name)?.defaults.as_ref()?;
+        let (hosts, params) = (scenario.nodes.count(), scenario.params_of(name));
+        Some((defaults.0)(&ScenarioOutline { hosts, params, last_fault: period.last_start }))
+    };
+    let all = scenario.protocol.names().filter_map(of_protocol);
+    all.max_by_key(|defaults| defaults.aftermath).unwrap_or_default()
+}
+
+/// Chooses streams, unless the scenario names a transport, handles single messages, or duplicates
+/// them. Returns whether it has.
+fn use_streams(scenario: &Scenario, file: &mut Value) -> bool {
+    let network = &scenario.network;
+    let is_duplicating = |fault: &FaultSpec| match fault {
+        FaultSpec::Random(random) => random.kinds.contains(&RandomKind::Duplicate),
+        _ => fault.kind() == FaultKind::Duplicate,
+    };
+    let needs_datagrams = !scenario.script.is_empty()
+        || !scenario.search.is_empty()
+        || network.duplicate.is_some()
+        || network.links.iter().any(|link| link.duplicate.is_some())
+        || scenario.all_faults().iter().any(|(_, fault)| is_duplicating(fault));
+    let is_chosen = network.transport.is_none() && !needs_datagrams;
+    if is_chosen {
+        file["network"]["transport"] = json!("stream");
+    }
+    is_chosen
 }
 
 fn missing_fields(
     scenario: &Scenario,
     document: &Document,
-    catalog: &Catalog,
+    defaults: ScenarioDefaults,
+    period: &FaultPeriod,
 ) -> Vec<(&'static str, Value)> {
-    let period = FaultPeriod::of_scenario(scenario);
-    let defaults_of = |name: &str| {
-        let defaults = catalog.protocols.get(name)?.defaults.as_ref()?;
-        let (hosts, params) = (scenario.nodes.count(), scenario.params_of(name));
-        Some((defaults.0)(&ScenarioOutline { hosts, params, last_fault: period.last_start }))
-    };
-    let of_protocols = scenario.protocol.names().filter_map(defaults_of);
-    let defaults = of_protocols.max_by_key(|defaults| defaults.aftermath).unwrap_or_default();
-
     let mut fields = Vec::new();
     if let (Nodes::Plain(HostSet::Count(_)), Some(roles)) = (&scenario.nodes, &defaults.roles) {
         fields.push(("nodes", roles.clone()));
@@ -71,7 +103,7 @@ fn missing_fields(
     if !scenario.script.is_empty() || !scenario.search.is_empty() {
         return fields;
     }
-    let end = Some(default_end(scenario, document.value(), &defaults, &period));
+    let end = Some(default_end(scenario, document.value(), &defaults, period));
     let ScenarioDefaults { inputs, workloads, .. } = defaults;
     for (key, default) in [("inputs", inputs), ("workloads", workloads), ("end", end)] {
         if let (true, Some(default)) = (document.value[key].is_null(), default) {
@@ -112,7 +144,7 @@ fn workload_names(workloads: &Value) -> Vec<&String> {
 }
 
 /// Whether the scenario asks how long the hosts need after its faults, and these end by themselves.
-/// At a later heal, the hosts would have converged already.
+/// The load then stops with them, because some protocols never converge while clients write.
 pub(super) fn heals_with_last_fault(scenario: &Scenario) -> bool {
     let period = FaultPeriod::of_scenario(scenario);
     scenario.measures.iter().any(|measure| measure_name(&measure.name) == TIME_TO_CONVERGE)

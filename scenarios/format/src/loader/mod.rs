@@ -1,5 +1,6 @@
 //! Loads a scenario file. The documentation of the crate describes the stages.
 
+mod clients;
 mod defaults;
 mod extends;
 mod file;

@@ -7,6 +7,7 @@ use crate::document::Document;
 use crate::error::Errors;
 use crate::files::Files;
 use crate::loaded::LoadedScenario;
+use crate::migrate::write_old_defaults;
 use crate::set::Setting;
 use crate::vary::{SWEEP_FIELDS, VARIANT, WrittenField};
 
@@ -21,6 +22,7 @@ pub fn load_document(
 ) -> Result<LoadedScenario, Errors> {
     choose_point(&mut document)?;
     pins::apply_pins(&mut document)?;
+    write_old_defaults(&mut document, catalog);
     if template::is_template(document.value()) {
         return template::load_template(files, document, catalog);
     }

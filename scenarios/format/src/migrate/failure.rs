@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::defaults::{write_old_clients, write_old_transport};
 use super::names::CurrentNames;
 use super::rewrite::Rewriter;
 use super::scenario::{file_with_bare_end, has_old_names, protocols_of, rewrite_general_keys};
@@ -62,11 +63,18 @@ fn migrate_earlier<'a>(
         && !log.has_old_spelling
         && !has_old_names(scenario, &names)
     {
+        write_old_defaults(scenario, catalog);
         return None;
     }
     Rewriter { names: names.clone(), is_earlier: true, log: &mut log }.rewrite_file(scenario);
     if file_with_bare_end(&[scenario]).is_some() {
         scenario["workloads"] = json!([]);
     }
+    write_old_defaults(scenario, catalog);
     Some((names, log))
+}
+
+fn write_old_defaults(scenario: &mut Value, catalog: &Catalog) {
+    write_old_clients(scenario, catalog);
+    write_old_transport(scenario);
 }

@@ -11,6 +11,7 @@
 //!
 //! ```text
 //! scenario.rs  a scenario and the files that it extends
+//! defaults.rs  the defaults that have changed
 //! study.rs     the earlier layout of studies
 //! rewrite.rs   visits each key and value, also those that `vary` and `variants` set
 //! names.rs     the old names, and their successors
@@ -22,6 +23,7 @@
 //! To change a name, a layout or a default, translate the old form here. The files in
 //! `seedbed/core/tests/stored` test this module, and are never rewritten.
 
+mod defaults;
 mod failure;
 mod names;
 mod results;
@@ -30,6 +32,7 @@ mod scenario;
 mod schema;
 mod study;
 
+pub(crate) use self::defaults::write_old_defaults;
 pub use self::failure::{failure, recorded_scenario};
 pub use self::results::{results_header, results_row, summary};
 pub(crate) use self::scenario::ScenarioMigration;

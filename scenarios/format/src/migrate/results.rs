@@ -44,6 +44,7 @@ pub fn results_header(header: &mut Value) {
 pub fn results_row(row: &mut Value) {
     let Value::Object(fields) = row else { return };
     fields.insert("format_version".to_owned(), FORMAT_VERSION.into());
+    rename_warning(fields.get_mut("warnings"));
     if fields.remove("swarm_off").is_none() {
         return;
     }
@@ -61,6 +62,10 @@ pub fn results_row(row: &mut Value) {
 pub fn summary(summary: &mut Value) {
     let Value::Object(fields) = summary else { return };
     let vacuous = fields.remove("vacuous");
+    rename_warning(fields.get_mut("warnings"));
+    for spread in fields.get_mut("histograms").and_then(Value::as_array_mut).into_iter().flatten() {
+        rename_warning(spread.get_mut("warnings"));
+    }
     StoredKind::Summary.stamp(summary);
     let Some(vacuous) = vacuous.and_then(|count| count.as_u64()) else { return };
     summary["unknown"] = summary["unknown"].as_u64().unwrap_or(0).saturating_add(vacuous).into();
@@ -71,6 +76,19 @@ pub fn summary(summary: &mut Value) {
     for convergence in protocols.into_iter().flat_map(Map::values_mut) {
         remove_repeated_measures(Some(convergence));
     }
+}
+
+/// The warning about clients that gave up after one request is now part of that about timeouts.
+fn rename_warning(warnings: Option<&mut Value>) {
+    let Some(Value::Object(warnings)) = warnings else { return };
+    let Some(old) = warnings.remove("no-retries") else { return };
+    let merged = match (warnings.get("timeouts"), &old) {
+        (Some(Value::String(text)), Value::String(old)) => json!(format!("{text}\n{old}")),
+        // A summary counts runs, and the same ones may have had both warnings.
+        (Some(runs), _) => json!(runs.as_u64().max(old.as_u64())),
+        (None, _) => old,
+    };
+    warnings.insert("timeouts".to_owned(), merged);
 }
 
 /// A description listed the main fields of its scenario, each as a key and a text.

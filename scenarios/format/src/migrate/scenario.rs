@@ -80,6 +80,7 @@ impl ScenarioMigration {
                 let log = &mut file.source.migration;
                 Rewriter { names: names.clone(), is_earlier, log }.rewrite_file(&mut file.value);
             }
+            file.source.migration.has_old_defaults = is_earlier || version.is_some();
             if is_earlier && turned_off_defaults == Some(index) {
                 file.value["workloads"] = json!([]);
             }

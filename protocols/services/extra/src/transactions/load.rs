@@ -48,7 +48,7 @@ options! {
         timeout: Nanos = Nanos::from_secs(1),
         /// Whether a client starts over if a host stays silent, as a real client would. Otherwise a
         /// lost request costs a whole timeout.
-        retries: bool = false,
+        retries: bool = true,
     }
 }
 
