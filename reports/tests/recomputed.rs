@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use seedbed_reports::figure::{Axis, Figure, Scale, to_csv};
 use seedbed_reports::{plots, results};
 use seedbed_scenarios::sweep::{Spread, read_rows};
-use seedbed_scenarios::util::sample::Precision;
 use serde_json::Value;
 
 fn file() -> PathBuf {
@@ -359,7 +358,7 @@ fn summary() -> PathBuf {
             spreads.len() - 1
         });
         let position = spreads[index].runs;
-        spreads[index].add(position, &row.record, Precision::Rounded);
+        spreads[index].add(position, &row.record);
         Ok(())
     })
     .unwrap();

@@ -93,6 +93,10 @@ impl GossipNode for Gossip {
     fn values(&self) -> impl Iterator<Item = u64> {
         self.known.keys().copied()
     }
+
+    fn knows(&self, value: u64) -> bool {
+        self.known.contains_key(&value)
+    }
 }
 
 /// The list of guarantees must not depend on the size of the cluster, so it assumes this one.

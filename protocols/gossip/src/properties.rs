@@ -1,11 +1,13 @@
 //! The milestones and defaults that gossip shares with the course's Plumtree.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use seedbed_common::generate::json;
+use seedbed_common::parts::host_map::HostMap;
 use seedbed_common::{ScenarioDefaults, ScenarioOutline};
-use seedbed_sim::{Milestone, Node};
+use seedbed_sim::{Milestone, Node, NodeId, View};
 
 /// A node that collects broadcast values.
 pub trait GossipNode: Node {
@@ -14,6 +16,9 @@ pub trait GossipNode: Node {
 
     /// The values that the host knows.
     fn values(&self) -> impl Iterator<Item = u64>;
+
+    /// Whether `value` is one of them.
+    fn knows(&self, value: u64) -> bool;
 }
 
 /// The milestone at which a host learns the value that was published first. It follows a single
@@ -24,7 +29,7 @@ pub fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
         if first.get().is_none() {
             first.set(node.values().next());
         }
-        node.values().any(|value| Some(value) == first.get())
+        first.get().is_some_and(|value| node.knows(value))
     };
     let about = "the host knows the value that was published first";
     Milestone::each_host(name, about, move |_, _, node| knows_first(node))
@@ -34,6 +39,28 @@ pub fn first_value<N: GossipNode>(name: &'static str) -> Milestone<N> {
 pub fn state_converged<N: GossipNode>() -> Milestone<N> {
     let about = "all hosts know the same non-empty set of values";
     Milestone::converged("state-converged", about, N::values_digest, |_, _| true)
+        .catches_up(catch_up)
+}
+
+/// A host has caught up once it knows all values that any host knew. If none knew any, it needs
+/// the first one.
+fn catch_up<N: GossipNode>(world: &View<'_, N>) -> impl FnMut(NodeId, &N) -> bool + use<N> {
+    let mut all = BTreeSet::new();
+    for (_, node) in world.nodes() {
+        all.extend(node.values());
+    }
+    let mut wanted = Vec::from_iter(all);
+    let mut counts: HostMap<usize> = HostMap::default();
+    move |host, node| {
+        if wanted.is_empty() {
+            wanted.extend(node.values().next());
+        }
+        let count = counts.get_or_insert_with(host, || 0);
+        while wanted.get(*count).is_some_and(|value| node.knows(*value)) {
+            *count += 1;
+        }
+        !wanted.is_empty() && *count == wanted.len()
+    }
 }
 
 /// Gossip needs only a few values. Its bounds grow with the hosts, and would make long runs.

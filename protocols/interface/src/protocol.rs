@@ -300,8 +300,9 @@ pub trait AnyRun {
 pub struct Measurement {
     /// The name, with the suffix `_ns` for a time.
     pub key: &'static str,
-    /// The value that bounds judge. It is infinite if the measured interval never ended.
-    pub value: f64,
+    /// The value that bounds judge. It is infinite if the measured interval never ended. The
+    /// error says why there was nothing to measure.
+    pub value: Result<f64, &'static str>,
     /// One value for each occurrence, if the run can have several. `value` is then the highest.
     pub occurrences: Vec<f64>,
 }
@@ -356,11 +357,7 @@ pub trait AnyService: Sync {
     /// The workload without which this measure of the history has no value, if there is one.
     fn workload_of_measure(&self, key: &str) -> Option<&'static str>;
     /// Computes the requested measures from a history.
-    fn read(
-        &self,
-        history: &ClientHistory,
-        is_wanted: &dyn Fn(&str) -> bool,
-    ) -> Vec<(&'static str, f64)>;
+    fn read(&self, history: &ClientHistory, is_wanted: &dyn Fn(&str) -> bool) -> Vec<Measurement>;
     /// A history as JSON Lines.
     fn history_text(&self, history: &ClientHistory) -> String;
     /// Parses an operation from a script.

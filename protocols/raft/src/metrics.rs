@@ -84,7 +84,8 @@ pub fn milestones() -> Vec<Milestone<Raft>> {
             "all running members have the same, fully committed log",
             logs_agree,
         )
-        .marks_convergence(),
+        .marks_convergence()
+        .catches_up(catch_up),
         reported(STALE_TERM_MESSAGE),
     ]
 }
@@ -96,6 +97,17 @@ fn logs_agree(world: &View<'_, Raft>, _: NodeId, node: &Raft) -> bool {
     last.index > 0
         && is_fully_committed(node)
         && members.all(|(_, other)| is_fully_committed(other))
+}
+
+/// A host has caught up once it has committed all that any host had, in a term that none has
+/// exceeded. Restarts forget the commit index, so its last commit must also be of its own term.
+fn catch_up(world: &View<'_, Raft>) -> impl FnMut(NodeId, &Raft) -> bool + use<> {
+    let commit = world.nodes().map(|(_, node)| node.commit()).fold(1, u64::max);
+    let term = world.nodes().map(|(_, node)| node.term()).fold(0, u64::max);
+    move |_, node| {
+        let is_of_own_term = node.log().term_at(node.commit()) == Some(node.term());
+        node.commit() >= commit && node.term() >= term && is_of_own_term
+    }
 }
 
 /// Whether the candidate's election ended in a split vote.

@@ -90,6 +90,9 @@ pub struct QuantityComparison {
     pub name: String,
     /// The number of runs with a value in each result.
     pub runs: [u64; 2],
+    /// Whether some run has several values. The medians and means then count them all, while the
+    /// ratios compare the mean of each run.
+    pub has_repeats: bool,
     /// Whether runs are paired by seed. Pairing requires that the two results share most seeds.
     pub paired: bool,
     /// The median of each result. Runs that never reached a milestone count as infinitely slow; the
@@ -108,8 +111,10 @@ pub struct QuantityComparison {
 #[derive(Debug, Default)]
 struct Side {
     outcomes: BTreeMap<u64, RunOutcome>,
-    /// By quantity, then by seed.
+    /// By quantity, then by seed. An interval that never ended is infinite.
     numbers: BTreeMap<String, BTreeMap<u64, f64>>,
+    /// By measure, the values of all its occurrences in all runs.
+    occurrences: BTreeMap<String, Vec<f64>>,
 }
 
 #[derive(Debug)]
@@ -191,10 +196,12 @@ impl Side {
             self.numbers.entry(name).or_default().insert(seed, value);
         };
         number("events".to_owned(), record.events as f64);
-        // The occurrences of one run are not independent, so each run counts once, with their mean.
-        for name in record.measures.keys() {
-            let values = record.values(name);
-            number(name.clone(), values.iter().flatten().sum::<f64>() / values.len() as f64);
+        // The occurrences of one run are not independent, so a ratio counts only their mean.
+        for name in record.measures.keys().chain(&record.unfinished) {
+            let values = record.values(name).into_iter();
+            let values = Vec::from_iter(values.map(|value| value.unwrap_or(f64::INFINITY)));
+            number(name.clone(), mean(&values));
+            self.occurrences.entry(name.clone()).or_default().extend(values);
         }
         for (name, time) in record.milestones {
             number(format!("milestones.{name}"), time as f64);
@@ -275,11 +282,17 @@ impl QuantityComparison {
         let numbers = sides.map(|side| side.numbers_of(name));
         let samples = samples_of(&numbers);
         let ratios = ratios_of(&samples, seed);
-        let numbers = numbers.map(|by_seed| by_seed.into_values().collect::<Vec<f64>>());
+        // These are the values that the sweep and its page summarize.
+        let numbers = [0, 1].map(|side| match sides[side].occurrences.get(name) {
+            Some(values) => values.clone(),
+            None => numbers[side].values().copied().collect(),
+        });
+        let has_repeats = (0..2).any(|side| numbers[side].len() as u64 > runs[side]);
         let told = |number: f64| number.is_finite().then_some(number);
         QuantityComparison {
             name: name.to_owned(),
             runs,
+            has_repeats: has_repeats && !name.starts_with("milestones"),
             paired: matches!(samples, Samples::Paired(_)),
             mean: numbers.each_ref().map(|numbers| told(mean(numbers))),
             median: numbers.map(

@@ -4,7 +4,6 @@ use std::fmt::{self, Write as _};
 
 use seedbed_scenarios::format::measure_name;
 use seedbed_scenarios::run::Verdict;
-use seedbed_scenarios::util::text::is_time_measure;
 
 use crate::align_columns;
 use crate::plots::format_value;
@@ -72,6 +71,10 @@ fn describe(group: &GroupComparison) -> String {
         text.push_str(&describe_change(change));
     }
     text.push_str(&table(group));
+    for compared in group.quantities.iter().filter(|compared| compared.has_repeats) {
+        let name = measure_name(&compared.name);
+        let _ = writeln!(text, "  the ratios of {name} compare the mean of each run");
+    }
     text
 }
 
@@ -101,7 +104,7 @@ fn table(group: &GroupComparison) -> String {
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for compared in &group.quantities {
         let show = |number: Option<f64>| {
-            number.map_or_else(|| "-".to_owned(), |number| show(&compared.name, number))
+            number.map_or_else(|| "-".to_owned(), |number| format_value(&compared.name, number))
         };
         let has_all = compared.runs == group.runs;
         let runs = compared.runs.map(|runs| if has_all { String::new() } else { runs.to_string() });
@@ -126,15 +129,4 @@ fn show_ratio(ratio: Option<Ratio>) -> [String; 2] {
         false => "never".to_owned(),
     };
     [format!("{:.3}{star}", ratio.ratio), format!("({:.3} to {high})", ratio.low)]
-}
-
-/// Formats a time as a sweep does, and any other value as a number.
-fn show(key: &str, number: f64) -> String {
-    if is_time_measure(key) {
-        format_value(key, number)
-    } else if number.fract() == 0.0 {
-        format!("{number}")
-    } else {
-        format!("{number:.2}")
-    }
 }

@@ -199,9 +199,8 @@ fn note(context: &PlotContext<'_>, quantity: &Quantity, statistic: PlotStatistic
         PlotStatistic::Mean => "Mean, with 3 standard errors.",
         PlotStatistic::Median => median_and_spread(most.unwrap_or(0)),
     };
-    // A point at which most runs made no progress has a label instead.
     let mut spreads = context.members.iter().map(|member| &member.group.spread);
-    let is_mixed = spreads.any(|runs| runs.runs_without_progress > 0 && !runs.lacks_progress());
+    let is_mixed = spreads.any(|runs| runs.runs_without_progress > 0);
     let caveat = is_mixed.then(|| "Some runs made no progress; see the table.".to_owned());
     sentences([context.meaning(quantity), spread.to_owned()].into_iter().chain(caveat))
 }

@@ -11,7 +11,7 @@ use crate::figure::{Style, StyleMap, grouped};
 use crate::results::{Group, Quantity, Results, Source};
 
 use super::label_styles::LabelStyles;
-use super::measures::{self, Observations};
+use super::measures;
 use super::names::Names;
 use super::titles::capitalized;
 use super::unit;
@@ -358,8 +358,13 @@ impl<'a> PlotContext<'a> {
         measures::all_measures(self.sources, &groups)
     }
 
-    pub(super) fn observations(&self, group: &'a Group, quantity: &Quantity) -> Observations<'a> {
-        Observations::of(&self.sources[group.source], group, quantity)
+    #[expect(clippy::unused_self, reason = "TEMPORARY")]
+    pub(super) fn observations(
+        &self,
+        group: &'a Group,
+        quantity: &Quantity,
+    ) -> measures::Observations<'a> {
+        measures::Observations::of(group, quantity)
     }
 
     /// The description of a measure as a sentence. Empty if the results have none.

@@ -101,7 +101,6 @@ fn count_below(sample: &Sample, limit: f64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use seedbed_scenarios::util::sample::Precision;
 
     use super::*;
 
@@ -109,7 +108,7 @@ mod tests {
     fn each_value_is_in_the_bin_that_begins_at_or_before_it() {
         let mut sample = Sample::default();
         for value in [10.0, 19.0, 20.0, 40.0] {
-            sample.add(value, Precision::Exact);
+            sample.add(value);
         }
         let points = bins(&sample, 10.0, 10.0, Unit::PLAIN);
         let counts: Vec<(f64, f64)> = points.iter().map(|point| (point.x, point.y)).collect();

@@ -6,7 +6,7 @@ use seedbed_scenarios::util::text::is_time_measure;
 
 use super::context::{PlotContext, count_of};
 use super::titles;
-use super::unit::format_value;
+use super::unit::format_range;
 use crate::figure::grouped;
 use crate::results::{ExampleRun, Group, Quantity, Source};
 
@@ -27,30 +27,27 @@ pub(super) struct Observations<'a> {
     pub unfinished: u64,
     measured_runs: u64,
     runs: u64,
-    /// Whether a run without a value had nothing to measure.
-    is_event: bool,
-    /// Whether most runs made no progress. The group then has no values at all.
-    pub lacks_progress: bool,
+    /// Why runs have had nothing to measure, if the results say so.
+    pub reason: Option<&'a str>,
+    is_milestone: bool,
 }
 
 impl<'a> Observations<'a> {
-    pub(super) fn of(source: &Source, group: &'a Group, quantity: &Quantity) -> Self {
+    pub(super) fn of(group: &'a Group, quantity: &Quantity) -> Self {
         let (spread, key, sample) = (&group.spread, quantity.key(), group.sample(quantity));
-        let lacks_progress = spread.lacks_progress();
-        let unfinished =
-            spread.unfinished.get(&key).copied().filter(|_| !lacks_progress).unwrap_or(0);
+        let unfinished = spread.unfinished.get(&key).copied().unwrap_or(0);
         let occurrences = sample.map_or(0, Sample::count).saturating_add(unfinished);
         let repeats = spread.repeats.get(&key).copied().unwrap_or(0);
-        // Only a main measure tells a run that never finished from one with nothing to measure.
-        let is_main = source.measures_of(spread).1.iter().any(|main| main.name == key);
+        // A run that lacks a milestone has never reached it. One that lacks a measure has no data.
+        let is_milestone = !matches!(quantity, Quantity::Measure(_));
         Observations {
             sample,
-            total: if is_main { occurrences } else { spread.runs.saturating_add(repeats) },
+            total: if is_milestone { spread.runs } else { occurrences },
             unfinished,
             measured_runs: occurrences.saturating_sub(repeats),
             runs: spread.runs,
-            is_event: is_main || key.starts_with("milestones"),
-            lacks_progress,
+            reason: spread.absence(&key),
+            is_milestone,
         }
     }
 
@@ -62,13 +59,16 @@ impl<'a> Observations<'a> {
         self.sample?.quantile(thousandths, self.total)
     }
 
+    /// A quantile for people. A histogram may only vouch for a range.
+    pub(super) fn format_quantile(&self, key: &str, thousandths: u64) -> Option<String> {
+        Some(format_range(key, self.sample?.range_of(self.quantile(thousandths)?)))
+    }
+
     /// The text in place of a quantile without a value.
     pub(super) fn absence(&self) -> &'static str {
-        if self.lacks_progress {
-            "no progress"
-        } else if self.unfinished > 0 {
+        if self.unfinished > 0 {
             "never"
-        } else if self.is_event {
+        } else if self.is_milestone {
             "did not happen"
         } else {
             "no value"
@@ -112,7 +112,7 @@ pub struct MeasureRow {
 /// A statistic of a measure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ShownValue {
-    /// The value with its unit, `no progress`, `never`, `did not happen` or `no value`.
+    /// The value with its unit, `never`, `did not happen` or `no value`.
     pub text: String,
     /// A run with this value, if it is worth a look.
     pub run: Option<ExampleRun>,
@@ -121,17 +121,12 @@ pub struct ShownValue {
 impl MeasureRow {
     pub(super) fn new(source: &Source, group: &Group, quantity: &Quantity) -> MeasureRow {
         let key = quantity.key();
-        let exact = Observations::of(source, group, quantity);
-        // A plain sweep keeps only histograms. Round exact values too, so that all outputs agree.
-        let round = |sample: &Sample| Sample::of_histogram(&sample.clone().into(), sample.parts());
-        let rounded = exact.sample.filter(|_| source.study.is_none()).map(round);
-        let shown = Observations { sample: rounded.as_ref().or(exact.sample), ..exact };
-        let text = |thousandths| match shown.quantile(thousandths) {
-            Some(value) => format_value(&key, value),
-            None => shown.absence().to_owned(),
+        let shown = Observations::of(group, quantity);
+        let text = |thousandths| {
+            shown.format_quantile(&key, thousandths).unwrap_or_else(|| shown.absence().to_owned())
         };
-        let examples = group.examples.get(&key).filter(|_| !exact.lacks_progress);
-        let run_at = |rank| examples?.near(exact.quantile(rank).unwrap_or(f64::INFINITY));
+        let examples = group.examples.get(&key);
+        let run_at = |rank| examples?.near(shown.quantile(rank).unwrap_or(f64::INFINITY));
         // Times and costs are worst at their highest. A share of successes is worst at its lowest.
         let is_own = source.measures_of(&group.spread).0.iter().any(|own| own.name == key);
         let lowest = run_at(0).filter(|_| is_own && !is_time_measure(&key));
@@ -143,7 +138,11 @@ impl MeasureRow {
             median: ShownValue { text: text(500), run: run_at(500) },
             p99: has_p99.then(|| text(990)),
             max: ShownValue { text: text(1000), run: run_at(1000) },
-            remark: shown.remark(),
+            remark: match (shown.remark(), shown.reason) {
+                (remark, None) => remark,
+                (remark, Some(reason)) if remark.is_empty() => reason.to_owned(),
+                (remark, Some(reason)) => format!("{remark}; in others, {reason}"),
+            },
         }
     }
 }

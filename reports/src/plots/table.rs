@@ -1,12 +1,15 @@
 //! The table of a study: a row for each point, and a column for each measure.
 
+use std::collections::BTreeSet;
+
 use seedbed_scenarios::format::{PlotSpec, PlotStatistic, measure_name};
 use seedbed_scenarios::run::Warning;
 use seedbed_scenarios::sweep::in_words;
+use seedbed_scenarios::util::histogram::ERROR_MAX;
 
 use super::context::{Member, PlotContext, count_of, study_label};
 use super::measures::headline;
-use super::unit::format_value;
+use super::unit::format_range;
 use crate::results::{Group, Quantity};
 
 /// The values of a study, formatted for people.
@@ -139,6 +142,12 @@ fn caption(specs: &[PlotSpec], members: &[&Member<'_>]) -> String {
             text +=
                 &format!(" For \"{heading}\", every occurrence counts, and some runs had several.");
         }
+        let reasons = members.iter().filter_map(|member| member.group.spread.absence(&key));
+        let reasons = Vec::from_iter(BTreeSet::from_iter(reasons));
+        if !reasons.is_empty() {
+            text +=
+                &format!(" \"{}\" has no value where {}.", heading(spec), reasons.join(", or "));
+        }
     }
     text
 }
@@ -149,12 +158,14 @@ fn cell(context: &PlotContext<'_>, group: &Group, spec: &PlotSpec) -> String {
         if !spec.levels.is_empty() {
             return spec.levels.get(sample.at_rank(1)? as usize).cloned();
         }
-        let value = match spec.statistic {
-            PlotStatistic::Median => observed.quantile(500)?,
-            PlotStatistic::Mean if sample.count() == 1 => sample.at_rank(1)?,
-            PlotStatistic::Mean => sample.mean()?.0,
-        };
-        Some(format_value(&spec.name, value))
+        match spec.statistic {
+            PlotStatistic::Median => observed.format_quantile(&spec.name, 500),
+            PlotStatistic::Mean => {
+                let mean = sample.mean().map(|(mean, _)| mean).or(sample.at_rank(1))?;
+                let error = if sample.is_rounded() { mean * ERROR_MAX } else { 0.0 };
+                Some(format_range(&spec.name, (mean - error, mean + error)))
+            }
+        }
     });
     match (text, observed.remark()) {
         (None, _) if !observed.has_happened() => observed.absence().to_owned(),

@@ -37,10 +37,10 @@ pub(super) fn sentences(all: impl IntoIterator<Item = String>) -> String {
 /// The sentence in place of a plot without any point.
 pub(super) fn if_empty(context: &PlotContext<'_>, quantity: &Quantity) -> String {
     let mut all = context.members.iter().map(|member| context.observations(member.group, quantity));
-    if all.clone().all(|observed| observed.lacks_progress) {
-        "Most runs made no progress.".to_owned()
-    } else if all.any(|observed| observed.has_happened()) {
+    if all.clone().any(|observed| observed.has_happened()) {
         "This did not finish in most cases.".to_owned()
+    } else if let Some(reason) = all.find_map(|observed| observed.reason) {
+        format!("No run has a value, because {reason}.")
     } else {
         "No run has a value: there was nothing to measure.".to_owned()
     }

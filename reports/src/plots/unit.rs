@@ -31,17 +31,24 @@ impl Unit {
     }
 }
 
-/// Rounds a value of the quantity with this key. A time gets a unit.
+/// Like [`format_value`], for a value that is only known to lie in this range.
+pub(super) fn format_range(key: &str, (low, high): (f64, f64)) -> String {
+    let (low, high) = (format_value(key, low), format_value(key, high));
+    if low == high { low } else { format!("{low} to {high}") }
+}
+
+/// Rounds a value of the quantity with this key. A time gets a unit. A large count keeps all its
+/// digits, because zeros in their place would be wrong.
 pub(crate) fn format_value(key: &str, value: f64) -> String {
     if !is_time_measure(key) || value == 0.0 {
-        let value = rounded(value);
-        let has_many_zeros = (1e6..1e18).contains(&value);
-        return if has_many_zeros { grouped(value as u64) } else { value.to_string() };
+        let value = if value.abs() < 100.0 { rounded(value) } else { value.round() };
+        let is_long = (1e6..1e18).contains(&value);
+        return if is_long { grouped(value as u64) } else { value.to_string() };
     }
-    let value = rounded(value);
+    let value = if value < 1e12 { rounded(value) } else { (value / 1e9).round() * 1e9 };
     let units = [(1e9, "s"), (1e6, "ms"), (1e3, "us")];
     let (size, unit) = units.into_iter().find(|(size, _)| value >= *size).unwrap_or((1.0, "ns"));
-    format!("{} {unit}", rounded(value / size))
+    format!("{} {unit}", value / size)
 }
 
 /// Rounds to three significant digits.

@@ -57,12 +57,9 @@ impl Group {
         Group { source, spread, examples: VecMap::new() }
     }
 
-    /// The values of a quantity, if any run has it and most runs made progress.
+    /// The values of a quantity, if any run has it.
     #[must_use]
     pub fn sample(&self, quantity: &Quantity) -> Option<&Sample> {
-        if self.spread.lacks_progress() {
-            return None;
-        }
         match quantity {
             Quantity::Milestone(name) => self.spread.milestones.get(name),
             Quantity::AfterHeal(name) => self.spread.milestones_after_heal.get(name),

@@ -14,7 +14,6 @@ use seedbed_scenarios::run::{
 };
 use seedbed_scenarios::sweep::{Description, Header, Spread, SweepReport};
 use seedbed_scenarios::util::canonical;
-use seedbed_scenarios::util::sample::Precision;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -100,13 +99,8 @@ impl Results {
         let mut source = Source::new(String::new(), PathBuf::new(), true);
         source.add_header(header.clone());
         source.convergence = summary.convergence.clone();
-        let mut groups = Vec::new();
-        for spread in &summary.histograms {
-            let mut spread = spread.clone();
-            spread.finish();
-            groups.push(Group::new(0, spread));
-        }
-        Results { sources: vec![source], groups }
+        let groups = summary.histograms.iter().map(|spread| Group::new(0, spread.clone()));
+        Results { sources: vec![source], groups: groups.collect() }
     }
 }
 
@@ -170,6 +164,8 @@ struct Line {
     #[serde(default)]
     unfinished: Vec<String>,
     #[serde(default)]
+    absent: VecMap<String, String>,
+    #[serde(default)]
     occurrences: VecMap<String, Vec<Option<f64>>>,
     messages: SentMessages,
     #[serde(default)]
@@ -200,6 +196,7 @@ impl Line {
             milestones_after_heal: self.milestones_after_heal,
             measures: self.measures,
             unfinished: self.unfinished,
+            absent: self.absent,
             messages: Messages {
                 by_kind: self.messages.by_kind,
                 idle_by_kind: self.messages.idle_by_kind,
@@ -364,7 +361,7 @@ fn read_lines(
 }
 
 fn add_run(group: &mut Group, record: &RunRecord, source: &Source) {
-    group.spread.add(group.spread.runs, record, Precision::Exact);
+    group.spread.add(group.spread.runs, record);
     let (own, main) = source.measures_of(&group.spread);
     let own = own.iter().map(|measure| &measure.name);
     for key in own.chain(main.iter().map(|measure| &measure.name)) {

@@ -53,8 +53,6 @@ pub enum Warning {
     SimulationGap,
     /// The clients cannot keep up with their rate, so latencies show their queues.
     OverloadedClients,
-    /// Clients have given up after one request, which distorts a measure that the scenario names.
-    NoRetries,
     /// The first success came so late that the start-up lowers the availability.
     SlowStart,
     /// So many operations got no answer that a latency which the scenario names is a lower bound.
@@ -71,7 +69,6 @@ impl fmt::Display for Warning {
             Warning::UnreadHost => "unread host",
             Warning::SimulationGap => "simulation gap",
             Warning::OverloadedClients => "overloaded clients",
-            Warning::NoRetries => "no retries",
             Warning::SlowStart => "slow start",
             Warning::Timeouts => "timeouts",
         })

@@ -30,7 +30,7 @@ use super::significance::{is_clearly_above, is_mean_clearly_above};
 use super::tally::UnitTally;
 use crate::format::{Band, Statistic, measure_name};
 use crate::load::Criteria;
-use crate::run::{describe_miss, describe_no_value};
+use crate::run::describe_miss;
 use crate::util::quantile::percentile;
 use crate::util::text::{count_of, format_measure};
 
@@ -115,8 +115,8 @@ pub(super) fn check_sometimes(criteria: &Criteria, tally: &UnitTally) -> Vec<Fin
 
 /// A warning for each measure that the scenario names, and that no run has a value for.
 pub(super) fn describe_missing_values(criteria: &Criteria, tally: &UnitTally) -> Vec<String> {
-    let missing = criteria.measures.iter().filter(|one| !tally.values.contains_key(&one.name));
-    missing.filter_map(describe_no_value).map(|message| format!("warning: {message}")).collect()
+    let missing = criteria.measures.iter().filter_map(|one| tally.describe_no_value(&one.name));
+    missing.map(|message| format!("warning: {message}")).collect()
 }
 
 /// Judges one bound. `None` if it holds.

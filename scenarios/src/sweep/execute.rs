@@ -107,7 +107,7 @@ impl Executor<'_> {
             folder.check()?;
             folder.remove_abandoned_drafts();
         }
-        let mut state = SweepState::new(header, units);
+        let mut state = SweepState::new(units);
         state.digests = self.options.keeps_digests.then(Vec::new);
         if let Some(out) = &self.options.out {
             open_results(out, self.options.resume, self.plan, header, &mut state)?;
@@ -224,7 +224,7 @@ pub fn run_seeds(
     let build = Build::default();
     let seeds_with_series = 0;
     let job_runner = JobRunner::new(plan, runner, &build, options, observer, seeds_with_series);
-    let state = SweepState::of_units(&plan.unit_infos());
+    let state = SweepState::new(&plan.unit_infos());
     Workers::new(plan, options, observer, job_runner, state).run_all()?;
     Ok(())
 }

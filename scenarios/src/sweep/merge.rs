@@ -56,7 +56,7 @@ pub fn merge(
         }
     }
     let (units, seeds) = header.plan().ok_or_else(|| StoreError::without_plan(&shards[0]))?;
-    let mut state = SweepState::new(&header, &units);
+    let mut state = SweepState::new(&units);
     let locator = Locator::new(&units, &seeds);
     let files = shards.iter().flat_map(|folder| results_of(folder));
     let store = PartStore::gather(out, &header, &locator, files, |job, row| {

@@ -39,5 +39,5 @@ pub(super) fn describe_uncertainty(values: &[Observation]) -> String {
         return format!("{} never finished", count_of(unfinished, "case"));
     }
     let runs = count_of(values.iter().filter(|one| one.is_timed_out).count() as u64, "run");
-    format!("clients gave up in {runs}; raise their `timeout` above the bound, or set `retries`")
+    format!("clients gave up in {runs}; raise their `timeout` above the bound")
 }

@@ -12,7 +12,7 @@ use super::tally::{FailureGroup, UnitTally, WarningTally};
 use super::verdict::UnitVerdict;
 use crate::format::Measure;
 use crate::load::file_stem;
-use crate::run::{Warning, describe_no_value};
+use crate::run::Warning;
 use crate::util::text::count_of;
 
 /// The counts and verdicts of each unit. Invariant: both lists are in plan order.
@@ -91,17 +91,13 @@ impl Overview<'_> {
         if self.tallies.iter().all(|tally| tally.pass == 0) {
             return Vec::new();
         }
-        let is_missing = |measure: &&Measure| {
-            self.tallies.iter().all(|tally| !tally.values.contains_key(&measure.name))
+        let describe = |measure: &Measure| {
+            let key = &measure.name;
+            let is_missing = self.tallies.iter().all(|tally| tally.spread.occurrences(key) == 0);
+            let reason = self.tallies.iter().find_map(|tally| tally.describe_no_value(key));
+            reason.filter(|_| is_missing)
         };
-        first
-            .unit
-            .criteria
-            .measures
-            .iter()
-            .filter(is_missing)
-            .filter_map(describe_no_value)
-            .collect()
+        first.unit.criteria.measures.iter().filter_map(describe).collect()
     }
 
     /// One line for each workload of a scenario that has never succeeded, in all or in part.

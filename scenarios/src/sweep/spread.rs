@@ -1,5 +1,5 @@
-//! The summary of many runs. A sweep writes it to `summary.json`. A report reads it from there, or
-//! builds a more precise one from the records.
+//! The summary of many runs. A sweep and a report build it from the same records, so they show the
+//! same values. `summary.json` has only its histograms.
 
 use seedbed_sim::VecMap;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::load::Point;
 use crate::run::{OverTime, RunRecord, Verdict, Warning};
 use crate::util::histogram::Histogram;
-use crate::util::sample::{Precision, Sample};
+use crate::util::sample::Sample;
 
 /// Samples over the runs with the same scenario, protocol and settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -37,6 +37,9 @@ pub struct Spread {
     /// For each measure, the number of intervals that never ended.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub unfinished: VecMap<String, u64>,
+    /// For each measure that the scenario names, the runs with each reason for having no value.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub absent: VecMap<String, VecMap<String, u64>>,
     /// The number of runs with each warning.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub warnings: VecMap<Warning, u64>,
@@ -68,7 +71,7 @@ pub struct ViolationSpread {
 
 impl Spread {
     /// Adds a run. `position` is its index among the unit's seeds.
-    pub fn add(&mut self, position: u64, record: &RunRecord, precision: Precision) {
+    pub fn add(&mut self, position: u64, record: &RunRecord) {
         self.runs += 1;
         if record.made_no_progress {
             self.runs_without_progress += 1;
@@ -76,15 +79,18 @@ impl Spread {
         for (kind, sent) in &record.messages.by_kind {
             let idle = record.messages.idle_by_kind.get(kind).copied().unwrap_or(0);
             let sample = self.messages.entry(kind.clone()).or_default();
-            sample.add(sent.saturating_sub(idle) as f64, precision);
+            sample.add(sent.saturating_sub(idle) as f64);
         }
         for warning in record.warnings.keys() {
             *self.warnings.entry(*warning).or_default() += 1;
         }
-        add_numbers(&mut self.milestones, &record.milestones, precision);
-        add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal, precision);
+        add_numbers(&mut self.milestones, &record.milestones);
+        add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal);
         for name in record.measures.keys().chain(&record.unfinished) {
-            self.add_measure(name, &record.values(name), precision);
+            self.add_measure(name, &record.values(name));
+        }
+        for (name, reason) in &record.absent {
+            *self.absent.entry(name.clone()).or_default().entry(reason.clone()).or_default() += 1;
         }
         if let (Verdict::Fail, Some(property)) = (record.verdict, &record.property) {
             let violation = self.violations.entry(property.clone()).or_default();
@@ -100,7 +106,7 @@ impl Spread {
         }
     }
 
-    fn add_measure(&mut self, name: &str, values: &[Option<f64>], precision: Precision) {
+    fn add_measure(&mut self, name: &str, values: &[Option<f64>]) {
         let unfinished = values.iter().filter(|value| value.is_none()).count();
         if unfinished > 0 {
             *self.unfinished.entry(name.to_owned()).or_default() += unfinished as u64;
@@ -111,7 +117,7 @@ impl Spread {
         if unfinished < values.len() {
             let sample = self.measures.entry(name.to_owned()).or_default();
             for value in values.iter().flatten() {
-                sample.add(*value, precision);
+                sample.add(*value);
             }
         }
     }
@@ -123,11 +129,22 @@ impl Spread {
         self.measures.get(measure).map_or(0, Sample::count).saturating_add(unfinished)
     }
 
-    /// Whether most runs made no progress. Their figures would then describe a few lucky runs, or
-    /// the fast world, so reports show none.
+    /// The most frequent reason why a run has no value for this measure.
+    #[must_use]
+    pub fn absence(&self, measure: &str) -> Option<&str> {
+        let reasons = self.absent.get(measure)?.iter();
+        reasons.max_by_key(|(_, runs)| **runs).map(|(reason, _)| reason.as_str())
+    }
+
+    /// Whether most runs made no progress.
     #[must_use]
     pub fn lacks_progress(&self) -> bool {
         self.runs_without_progress > self.runs / 2
+    }
+
+    pub(super) fn finished(mut self) -> Spread {
+        self.finish();
+        self
     }
 
     /// Sorts the exact samples. Call this after the last run is added.
@@ -139,14 +156,10 @@ impl Spread {
     }
 }
 
-fn add_numbers(
-    samples: &mut VecMap<String, Sample>,
-    numbers: &VecMap<String, u64>,
-    precision: Precision,
-) {
+fn add_numbers(samples: &mut VecMap<String, Sample>, numbers: &VecMap<String, u64>) {
     for (name, number) in numbers {
         let sample = samples.entry(name.clone()).or_default();
-        sample.add(*number as f64, precision);
+        sample.add(*number as f64);
     }
 }
 
@@ -230,13 +243,14 @@ mod tests {
             .unwrap();
             assert_eq!((spread.runs, rows.len()), (40, 40));
             assert_eq!(
-                spread.milestones["even"],
-                times(&rows, |run| &run.milestones, "even").into()
+                Histogram::from(spread.milestones["even"].clone()),
+                times(&rows, |run| &run.milestones, "even")
             );
             let mut loads = Sample::default();
             for row in &rows {
-                loads.add(row.record.measures["load"], Precision::Rounded);
+                loads.add(row.record.measures["load"]);
             }
+            loads.finish();
             assert_eq!(spread.measures["load"], loads);
             // The seeds start at 5, so seed 7 is the third run.
             let violation = &spread.violations["safe"];
@@ -247,7 +261,7 @@ mod tests {
             let sent = rows.iter().map(|row| row.record.messages.by_kind.clone());
             for (kind, sample) in &spread.messages {
                 let counts = sent.clone().filter_map(|kinds| kinds.get(kind).copied());
-                assert_eq!(*sample, counts.collect::<Histogram>().into());
+                assert_eq!(Histogram::from(sample.clone()), counts.collect::<Histogram>());
             }
         }
     }
@@ -268,22 +282,22 @@ mod tests {
     }
 
     #[test]
-    fn the_summary_depends_neither_on_the_order_of_runs_nor_on_the_precision() {
-        let spread_of = |seeds: &[u64], precision: Precision| {
+    fn the_summary_does_not_depend_on_the_order_of_runs_and_is_stored_as_histograms() {
+        let spread_of = |seeds: &[u64]| {
             let mut spread = Spread::default();
             for seed in seeds {
-                spread.add(*seed, &record(*seed), precision);
+                spread.add(*seed, &record(*seed));
             }
+            spread.finish();
             spread
         };
-        let rounded = spread_of(&[3, 9, 4, 8, 1, 2, 7], Precision::Rounded);
-        assert_eq!(rounded, spread_of(&[1, 2, 3, 4, 7, 8, 9], Precision::Rounded));
-        let series = rounded.series.as_ref().unwrap();
+        let spread = spread_of(&[3, 9, 4, 8, 1, 2, 7]);
+        assert_eq!(spread, spread_of(&[1, 2, 3, 4, 7, 8, 9]));
+        let series = spread.series.as_ref().unwrap();
         assert_eq!((series.runs, series.latency.count()), (7, 14));
-        let exact = spread_of(&[1, 2, 3, 4, 7, 8, 9], Precision::Exact);
-        for spread in [&rounded, &exact] {
-            let text = canonical::line(&serde_json::to_value(spread).unwrap());
-            assert_eq!(serde_json::from_str::<Spread>(&text).unwrap(), rounded);
-        }
+        let text_of = |spread: &Spread| canonical::line(&serde_json::to_value(spread).unwrap());
+        let stored: Spread = serde_json::from_str(&text_of(&spread)).unwrap();
+        assert!(stored.measures["load"].is_rounded() && !spread.measures["load"].is_rounded());
+        assert_eq!(text_of(&stored), text_of(&spread));
     }
 }

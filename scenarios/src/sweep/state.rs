@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::execution::DigestMismatch;
 use super::failures::ShortestFailures;
-use super::header::Header;
 use super::plan::{Job, UnitInfo};
 use super::store::{PartStore, Row, StoreError};
 use super::tally::{NEVER_ENDS, Tally};
@@ -41,15 +40,7 @@ pub(super) struct SweepState {
 
 impl SweepState {
     /// The state before any run.
-    pub(super) fn new(header: &Header, units: &[UnitInfo]) -> SweepState {
-        let mut state = SweepState::of_units(units);
-        // The table of a study shows exact percentiles, where a histogram would round them.
-        state.tally.is_exact = header.study.is_some();
-        state
-    }
-
-    /// The same for runs that have no header.
-    pub(super) fn of_units(units: &[UnitInfo]) -> SweepState {
+    pub(super) fn new(units: &[UnitInfo]) -> SweepState {
         let (tally, seconds) = (Tally::new(units), vec![0.0; units.len()]);
         SweepState { tally, seconds, ..SweepState::default() }
     }

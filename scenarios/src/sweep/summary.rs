@@ -184,7 +184,7 @@ impl Summary {
             unreached: unreached(&tally.units, verdicts),
             convergence: convergence_by_protocol(verdicts),
             faults: tally.faults.clone(),
-            histograms: tally.units.iter().map(|unit| unit.spread.clone()).collect(),
+            histograms: tally.units.iter().map(|unit| unit.spread.clone().finished()).collect(),
             host: HostSummary::default(),
         }
     }

@@ -16,9 +16,9 @@ use crate::load::Criteria;
 use crate::run::programs::NOT_ALLOWED;
 use crate::run::{
     INVALID_SCENARIO, KindSet, OPERATIONS_COMMITTED, RUN_PANICKED, Received, RunRecord, TOO_SLOW,
-    Verdict, Warning, WorkloadSuccesses, add_received,
+    Verdict, Warning, WorkloadSuccesses, add_received, describe_no_value,
 };
-use crate::util::sample::{Precision, Sample};
+use crate::util::sample::Sample;
 use crate::util::text::{abridge, abridge_values};
 
 /// The property of a run that the watchdog has given up on.
@@ -77,7 +77,7 @@ pub struct UnitTally {
     pub services: VecMap<String, Activity>,
     /// The histograms.
     pub spread: Spread,
-    /// The scenario's measures that some run has taken. Only those with a bound keep their values.
+    /// The values of the scenario's measures that have a bound.
     pub values: VecMap<String, Vec<Observation>>,
     /// The counters of each fault kind.
     pub faults: VecMap<String, FaultTally>,
@@ -211,8 +211,6 @@ pub struct Tally {
     pub faults: VecMap<String, FaultTally>,
     /// Failures by signature.
     pub signatures: VecMap<String, SignatureSummary>,
-    /// Whether samples keep exact values instead of histograms. The table of a study needs them.
-    pub is_exact: bool,
 }
 
 /// The counters of one fault kind.
@@ -230,6 +228,12 @@ impl UnitTally {
     #[must_use]
     pub fn unknown(&self) -> u64 {
         self.cut_short.count + self.untested.count + self.no_progress.count
+    }
+
+    /// Says why no run has a value for this measure. `None` if one has.
+    pub(super) fn describe_no_value(&self, key: &str) -> Option<String> {
+        let reason = self.spread.absence(key).filter(|_| self.spread.occurrences(key) == 0)?;
+        Some(describe_no_value(key, reason))
     }
 
     /// The number of runs that reached a milestone.
@@ -309,12 +313,8 @@ impl UnitTally {
         // The measures of a run that was cut short are incomplete.
         for measure in criteria.measures.iter().filter(|_| !record.is_cut_short()) {
             let observations = Observation::all_in(record, &measure.name);
-            if observations.is_empty() {
-                continue;
-            }
-            let values = self.values.entry(measure.name.clone()).or_default();
-            if measure.bounds().next().is_some() {
-                values.extend(observations);
+            if !observations.is_empty() && measure.bounds().next().is_some() {
+                self.values.entry(measure.name.clone()).or_default().extend(observations);
             }
         }
     }
@@ -337,8 +337,7 @@ impl Tally {
         let record = &row.record;
         let unit = &mut self.units[job.unit];
         unit.add(criteria, job.position, row);
-        let precision = if self.is_exact { Precision::Exact } else { Precision::Rounded };
-        unit.spread.add(job.position, record, precision);
+        unit.spread.add(job.position, record);
         self.events = self.events.saturating_add(record.events);
         for (kind, count) in &record.faults {
             for faults in [&mut self.faults, &mut unit.faults] {

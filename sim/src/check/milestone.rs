@@ -32,7 +32,12 @@ pub struct Milestone<N: Node> {
     pub about: &'static str,
     pub(crate) rule: Rule<N>,
     is_convergence: bool,
+    pub(crate) catch_up: Option<BeginCatchUp<N>>,
 }
+
+/// Tells whether a host has caught up. See [`Milestone::catches_up`].
+pub(crate) type CatchUp<N> = Box<dyn FnMut(NodeId, &N) -> bool>;
+type BeginCatchUp<N> = Box<dyn Fn(&View<'_, N>) -> CatchUp<N>>;
 
 type HostPredicate<N> = Box<dyn Fn(&View<'_, N>, NodeId, &N) -> bool>;
 type ValueFn<N> = Box<dyn Fn(&N) -> HostValue>;
@@ -78,7 +83,7 @@ impl<N: Node> fmt::Debug for Milestone<N> {
 impl<N: Node> Milestone<N> {
     fn new(name: &'static str, about: &'static str, rule: Rule<N>) -> Self {
         let is_convergence = matches!(rule, Rule::Everywhere(_) | Rule::Converged { .. });
-        Milestone { name, about, rule, is_convergence }
+        Milestone { name, about, rule, is_convergence, catch_up: None }
     }
 
     /// Reached when a node calls `ctx.reached(name)`.
@@ -142,6 +147,18 @@ impl<N: Node> Milestone<N> {
         self
     }
 
+    /// Makes `time_to_converge` work while clients keep writing, so that the hosts may never be
+    /// equal at one instant. `begin` sees the hosts at the end of the last fault. It returns the
+    /// condition under which a host has all the data that any of them had then.
+    #[must_use]
+    pub fn catches_up<C>(mut self, begin: impl Fn(&View<'_, N>) -> C + 'static) -> Self
+    where
+        C: FnMut(NodeId, &N) -> bool + 'static,
+    {
+        self.catch_up = Some(Box::new(move |world| Box::new(begin(world))));
+        self
+    }
+
     /// Whether convergence plots draw this milestone.
     #[doc(hidden)]
     pub fn is_convergence(&self) -> bool {
@@ -187,7 +204,15 @@ impl<N: Node> Milestone<N> {
                 }
             }
         };
-        Milestone { name: self.name, about: self.about, rule, is_convergence: self.is_convergence }
+        let catch_up = self.catch_up.map(|begin| -> BeginCatchUp<H> {
+            Box::new(move |world| {
+                let projected = Projected { nodes: world.nodes, project };
+                let mut condition = world.of_embedded(&projected, &directory, |view| begin(view));
+                Box::new(move |host, node| condition(host, project(node)))
+            })
+        });
+        let (name, about, is_convergence) = (self.name, self.about, self.is_convergence);
+        Milestone { name, about, rule, is_convergence, catch_up }
     }
 }
 

@@ -143,6 +143,11 @@ impl<'a, N: Node> View<'a, N> {
         self.shared.roles.len()
     }
 
+    /// Whether the final heal has ended the faults and the load.
+    pub fn has_healed(&self) -> bool {
+        self.shared.has_healed
+    }
+
     /// Whether a fault has affected `host`, its clock, its disk, or at least half of its links in
     /// this run. A failure detector must not declare an undisturbed host dead.
     pub fn was_disturbed(&self, host: NodeId) -> bool {

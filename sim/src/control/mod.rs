@@ -28,11 +28,12 @@ pub use crate::kernel::simulation::{
 };
 pub use crate::kernel::trace::{MessageFate, OutcomeKind, TraceEntry, TraceEvent, Tracer};
 pub use crate::kernel::{
-    ClientDriver, ClientProgress, ClockFault, Condition, CrashPoint, CrashTiming, FastWorld, Input,
-    InputEvent, Inspector, Kernel, KernelFault, LateResult, ManualDriver, ManualView, MilestoneLog,
-    NODE_PANICKED, NetworkView, OperatorDriver, OperatorView, Outstanding, PassedPoint,
-    PendingMessage, ProgramReports, ScheduleDriver, ScheduleView, StepEvent, StepWatcher, Stop,
-    Submission, Taken, TrafficSample, UnfinishedClient, UnsentOperation, Violation, panic_message,
+    ClientDriver, ClientProgress, ClockFault, Condition, ConvergenceTimes, CrashPoint, CrashTiming,
+    FastWorld, Input, InputEvent, Inspector, Kernel, KernelFault, LateResult, ManualDriver,
+    ManualView, MilestoneLog, NODE_PANICKED, NetworkView, OperatorDriver, OperatorView,
+    Outstanding, PassedPoint, PendingMessage, ProgramReports, ScheduleDriver, ScheduleView,
+    StepEvent, StepWatcher, Stop, Submission, Taken, TrafficSample, UnfinishedClient,
+    UnsentOperation, Violation, panic_message,
 };
 pub use crate::network::{
     BusyPeriod, CLIENT_REPLY, CLIENT_REPLY_KIND, CLIENT_REQUEST, CLIENT_REQUEST_KIND, Capacity,

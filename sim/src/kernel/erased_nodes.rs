@@ -90,6 +90,8 @@ pub(crate) trait Nodes {
     fn observe_received(&mut self, from: NodeId, to: NodeId, payload: u32, core: &mut Core);
     /// Evaluates all milestones again at the heal.
     fn heal(&mut self, has_restarts: bool, core: &mut Core);
+    /// Evaluates the milestones of convergence again, once the hosts in `booting` have booted.
+    fn await_convergence(&mut self, booting: std::collections::BTreeSet<NodeId>, core: &mut Core);
 
     /// The digest of the serialized node of `host`.
     fn digest(&self, host: NodeId) -> u64;

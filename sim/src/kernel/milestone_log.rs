@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use crate::check::milestone::MilestoneTimes;
+use crate::kernel::convergence::ConvergenceTimes;
 use crate::util::id::NodeId;
 use crate::util::time::SimTime;
 
@@ -12,6 +13,7 @@ pub struct MilestoneLog {
     pub(crate) reached: Vec<Reached>,
     /// Empty unless the caller has asked for the times of each host.
     pub(crate) host_times: Vec<HostTimes>,
+    pub(crate) convergence: ConvergenceTimes,
 }
 
 impl MilestoneLog {
@@ -34,6 +36,11 @@ impl MilestoneLog {
             first: milestone.first,
             after_heal: milestone.after_heal,
         })
+    }
+
+    /// How long the hosts have needed to converge.
+    pub fn convergence(&self) -> ConvergenceTimes {
+        self.convergence
     }
 
     /// The index of a milestone, for

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::milestone::{HostValue, Milestone, Rule};
 use crate::check::view::{NodeTable, View};
+use crate::kernel::convergence::ConvergenceTracker;
 use crate::kernel::core::Core;
 use crate::node::Node;
 use crate::util::id::NodeId;
@@ -14,7 +15,12 @@ const COMPARED_HOSTS_MAX: usize = 16;
 /// The milestones of a run. [`Core::milestones`] uses the same indices to store when the run
 /// reached each one.
 pub(crate) struct MilestoneTracker<N: Node> {
-    entries: Vec<MilestoneState<N>>,
+    milestones: Vec<Milestone<N>>,
+    /// One entry for each milestone.
+    entries: Vec<MilestoneState>,
+    /// The number of hosts without the spare ones.
+    hosts: usize,
+    convergence: ConvergenceTracker<N>,
     /// The indices to evaluate after each step.
     pending: Vec<usize>,
     /// The milestones that record a time per host, in the order of their host times.
@@ -23,8 +29,7 @@ pub(crate) struct MilestoneTracker<N: Node> {
     pending_by_host: Vec<usize>,
 }
 
-struct MilestoneState<N: Node> {
-    milestone: Milestone<N>,
+struct MilestoneState {
     /// Used only by cluster-wide milestones.
     digests: DigestCounts,
     /// The hosts that satisfy a [`Rule::Anywhere`]. Only a traced run keeps this up to date.
@@ -33,7 +38,7 @@ struct MilestoneState<N: Node> {
 
 /// The digest of each host, and the number of hosts with each digest.
 #[derive(Clone, Debug, Default)]
-struct DigestCounts {
+pub(crate) struct DigestCounts {
     of: Vec<HostValue>,
     groups: BTreeMap<u64, usize>,
     absent: usize,
@@ -42,6 +47,12 @@ struct DigestCounts {
 impl DigestCounts {
     fn new(hosts: usize) -> DigestCounts {
         DigestCounts { of: vec![HostValue::Nothing; hosts], ..DigestCounts::default() }
+    }
+
+    /// Only a milestone that concerns all members needs their digests.
+    pub(crate) fn of<N: Node>(milestone: &Milestone<N>, hosts: usize) -> DigestCounts {
+        let concerns_all = matches!(milestone.rule, Rule::Everywhere(_) | Rule::Converged { .. });
+        DigestCounts::new(if concerns_all { hosts } else { 0 })
     }
 
     /// Updates the value of a host. Spare hosts are ignored.
@@ -86,18 +97,15 @@ impl DigestCounts {
 impl<N: Node> MilestoneTracker<N> {
     /// `hosts` excludes spares.
     pub(crate) fn new(list: Vec<Milestone<N>>, hosts: usize) -> Self {
-        let entry = |milestone: Milestone<N>| {
-            let concerns_all =
-                matches!(milestone.rule, Rule::Everywhere(_) | Rule::Converged { .. });
-            MilestoneState {
-                milestone,
-                holders: BTreeSet::new(),
-                digests: DigestCounts::new(if concerns_all { hosts } else { 0 }),
-            }
+        let entry = |milestone: &Milestone<N>| MilestoneState {
+            holders: BTreeSet::new(),
+            digests: DigestCounts::of(milestone, hosts),
         };
-        let entries = list.into_iter().map(entry).collect();
         let mut milestones = MilestoneTracker {
-            entries,
+            entries: list.iter().map(entry).collect(),
+            milestones: list,
+            hosts,
+            convergence: ConvergenceTracker::idle(),
             pending: Vec::new(),
             by_host: Vec::new(),
             pending_by_host: Vec::new(),
@@ -107,11 +115,10 @@ impl<N: Node> MilestoneTracker<N> {
     }
 
     fn reset_pending(&mut self, complete: &[bool]) {
-        let is_asked = |entry: &MilestoneState<N>| {
-            !matches!(entry.milestone.rule, Rule::Reported | Rule::EachHost(_))
+        let is_asked = |index: &usize| {
+            !matches!(self.milestones[*index].rule, Rule::Reported | Rule::EachHost(_))
         };
-        let indices = 0..self.entries.len();
-        self.pending = indices.filter(|index| is_asked(&self.entries[*index])).collect();
+        self.pending = (0..self.entries.len()).filter(is_asked).collect();
         let is_complete = |index: &usize| complete.get(*index).copied().unwrap_or_default();
         let positions = 0..self.by_host.len();
         self.pending_by_host = positions.filter(|index| !is_complete(index)).collect();
@@ -123,11 +130,11 @@ impl<N: Node> MilestoneTracker<N> {
             Rule::Everywhere(_) | Rule::EachHost(_) => true,
             Rule::Reported | Rule::Anywhere(_) | Rule::Converged { .. } => false,
         };
-        let entries = self.entries.iter().enumerate();
-        let by_host = entries.filter(|(_, entry)| is_of_hosts(&entry.milestone.rule));
+        let milestones = self.milestones.iter().enumerate();
+        let by_host = milestones.filter(|(_, milestone)| is_of_hosts(&milestone.rule));
         self.by_host = by_host.map(|(index, _)| index).collect();
         self.reset_pending(&[]);
-        self.by_host.iter().map(|index| self.entries[*index].milestone.name).collect()
+        self.by_host.iter().map(|index| self.milestones[*index].name).collect()
     }
 
     /// Makes all milestones pending again after the heal.
@@ -141,7 +148,7 @@ impl<N: Node> MilestoneTracker<N> {
     /// Makes the convergence milestones pending again that have held without the hosts that the
     /// heal restarts. Their time after the heal is the next one at which they hold.
     pub(crate) fn await_restarts(&mut self) {
-        for (index, MilestoneState { milestone, .. }) in self.entries.iter().enumerate() {
+        for (index, milestone) in self.milestones.iter().enumerate() {
             let ignores_down_hosts = matches!(milestone.rule, Rule::Anywhere(_));
             if ignores_down_hosts && milestone.is_convergence() && !self.pending.contains(&index) {
                 self.pending.push(index);
@@ -160,9 +167,35 @@ impl<N: Node> MilestoneTracker<N> {
         if !self.pending_by_host.is_empty() {
             self.evaluate_by_host(host, nodes, core);
         }
+        if self.convergence.is_open() {
+            self.evaluate_convergence(Some(host), nodes, core);
+        }
         if core.shared.tracing {
             self.trace_onsets(host, nodes, core);
         }
+    }
+
+    pub(crate) fn await_convergence(
+        &mut self,
+        booting: BTreeSet<NodeId>,
+        nodes: &dyn NodeTable<N>,
+        core: &mut Core,
+    ) {
+        let world = core.view(nodes);
+        self.convergence = ConvergenceTracker::new(&self.milestones, self.hosts, booting, &world);
+        self.evaluate_convergence(None, nodes, core);
+    }
+
+    #[inline(never)]
+    fn evaluate_convergence(
+        &mut self,
+        host: Option<NodeId>,
+        nodes: &dyn NodeTable<N>,
+        core: &mut Core,
+    ) {
+        let mut times = core.milestones.convergence;
+        self.convergence.evaluate(host, (&self.milestones, core.up), &core.view(nodes), &mut times);
+        core.milestones.convergence = times;
     }
 
     /// Traces each milestone that begins to hold at this host, even if the run has reached it
@@ -170,7 +203,7 @@ impl<N: Node> MilestoneTracker<N> {
     #[cold]
     fn trace_onsets(&mut self, host: NodeId, nodes: &dyn NodeTable<N>, core: &mut Core) {
         for (index, entry) in self.entries.iter_mut().enumerate() {
-            let Rule::Anywhere(holds) = &entry.milestone.rule else { continue };
+            let Rule::Anywhere(holds) = &self.milestones[index].rule else { continue };
             let world = core.view(nodes);
             if !world.node(host).is_some_and(|node| holds(&world, host, node)) {
                 entry.holders.remove(&host);
@@ -195,7 +228,10 @@ impl<N: Node> MilestoneTracker<N> {
         up: usize,
     ) -> Option<usize> {
         let node = world.node(host);
-        let holds = |index: &usize| self.entries[*index].holds_after(world, (host, node), up);
+        let holds = |index: &usize| match &self.milestones[*index].rule {
+            Rule::Anywhere(holds) => node.is_some_and(|node| holds(world, host, node)),
+            rule => self.entries[*index].digests.holds_after(rule, world, host, up),
+        };
         Some(start + self.pending[start..].iter().position(holds)?)
     }
 
@@ -218,7 +254,7 @@ impl<N: Node> MilestoneTracker<N> {
     /// A reached milestone is not evaluated again.
     fn reach(&mut self, position: usize, core: &mut Core) {
         let index = self.pending.remove(position);
-        let milestone = &self.entries[index].milestone;
+        let milestone = &self.milestones[index];
         core.reach(index);
         core.note_step_milestone(milestone.name);
         if !matches!(milestone.rule, Rule::Anywhere(_)) && core.healed_at != Some(core.now) {
@@ -246,7 +282,7 @@ impl<N: Node> MilestoneTracker<N> {
         nodes: &dyn NodeTable<N>,
         core: &mut Core,
     ) -> bool {
-        let rule = &self.entries[self.by_host[index]].milestone.rule;
+        let rule = &self.milestones[self.by_host[index]].rule;
         let (Rule::Everywhere(holds) | Rule::EachHost(holds)) = rule else {
             return false;
         };
@@ -264,41 +300,30 @@ impl<N: Node> MilestoneTracker<N> {
     }
 }
 
-impl<N: Node> MilestoneState<N> {
-    /// Whether the milestone holds, now that the state of `host` may have changed. `up` counts the
+impl DigestCounts {
+    /// Whether the rule holds, now that the state of `host` may have changed. `up` counts the
     /// members that are up.
-    #[inline(always)]
-    fn holds_after(
-        &mut self,
-        world: &View<'_, N>,
-        (host, node): (NodeId, Option<&N>),
-        up: usize,
-    ) -> bool {
-        match &self.milestone.rule {
-            Rule::Anywhere(holds) => node.is_some_and(|node| holds(world, host, node)),
-            _ => self.holds_for_all(world, (host, node), up),
-        }
-    }
-
-    /// The same for the rules that concern all members.
     #[inline(never)]
-    fn holds_for_all(
+    pub(crate) fn holds_after<N: Node>(
         &mut self,
+        rule: &Rule<N>,
         world: &View<'_, N>,
-        (host, node): (NodeId, Option<&N>),
+        host: NodeId,
         up: usize,
     ) -> bool {
-        match &self.milestone.rule {
-            Rule::Reported | Rule::EachHost(_) | Rule::Anywhere(_) => false,
+        let node = world.node(host);
+        match rule {
+            Rule::Reported | Rule::EachHost(_) => false,
+            Rule::Anywhere(holds) => node.is_some_and(|node| holds(world, host, node)),
             Rule::Everywhere(holds) => {
                 let now = node.is_some_and(|node| holds(world, host, node));
-                self.digests.set(host, if now { HostValue::Digest(0) } else { HostValue::Nothing });
+                self.set(host, if now { HostValue::Digest(0) } else { HostValue::Nothing });
                 // Spare hosts do not count.
-                host.index() < self.digests.of.len() && self.digests.common(up).is_some()
+                host.index() < self.of.len() && self.common(up).is_some()
             }
             Rule::Converged { value_of, holds } => {
-                self.digests.set(host, node.map(value_of).unwrap_or_default());
-                self.digests.common(up).is_some_and(|common| holds(world, common))
+                self.set(host, node.map(value_of).unwrap_or_default());
+                self.common(up).is_some_and(|common| holds(world, common))
             }
         }
     }

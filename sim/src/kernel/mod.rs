@@ -25,6 +25,7 @@ mod boot;
 mod clients;
 mod clocks;
 mod connections;
+mod convergence;
 mod core;
 pub(crate) mod counters;
 mod crash;
@@ -98,6 +99,7 @@ use crate::util::value::Value;
 pub use self::clients::driver::ClientDriver;
 pub use self::clients::progress::{ClientProgress, UnfinishedClient, UnsentOperation};
 pub use self::clocks::ClockFault;
+pub use self::convergence::ConvergenceTimes;
 pub use self::crash_points::{CrashPoint, CrashTiming};
 pub use self::fast_world::{FastWorld, Outstanding};
 pub use self::faults::KernelFault;
@@ -399,6 +401,9 @@ impl Kernel {
         self.core.up = members.filter(|host| !self.membership.has_left(**host)).count();
         self.nodes.heal(has_restarts, &mut self.core);
         self.core.up = now_up;
+        if has_restarts {
+            self.await_convergence();
+        }
     }
 
     /// The counters so far. Omits `in_flight_at_end`, because computing it scans all messages.

@@ -510,6 +510,10 @@ impl<N: Node> Nodes for TypedNodes<N> {
         }
     }
 
+    fn await_convergence(&mut self, booting: std::collections::BTreeSet<NodeId>, core: &mut Core) {
+        self.milestones.await_convergence(booting, &self.hosts, core);
+    }
+
     fn digest(&self, host: NodeId) -> u64 {
         self.hosts.node(host).map_or(0, codec::digest_of)
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use seedbed_sim::{NodeId, Observation, SimTime, View, Watch};
 
 use super::host_map::HostMap;
-use super::leader::leading_term;
+use super::leader::{ElectionPeriod, leading_term};
 use crate::{Measure, Protocol, RunTotals};
 
 const FAILOVER_TIME: &str = "failover_time_ns";
@@ -31,7 +31,7 @@ pub struct LogProgress {
     pub is_waiting: bool,
 }
 
-/// Measures each failover of a run. The first election is not a failover.
+/// Measures the longest failover of a run. The first election is not a failover.
 /// Both measures must be main measures, because the second reads the result of the first.
 pub fn measures<P: Protocol>(progress_of: fn(&P) -> LogProgress) -> Vec<Box<dyn Measure<P>>> {
     let failovers = Failovers::default();
@@ -54,8 +54,9 @@ struct Failovers {
     leader: Option<ServingLeader>,
     /// The start of the current failover.
     lost_at: Option<SimTime>,
-    /// The length of each earlier one.
-    finished: Vec<Duration>,
+    /// The longest of the earlier ones.
+    longest: Option<Duration>,
+    period: ElectionPeriod,
     /// The number of times that a leader has taken over, including the first.
     leaders: Rc<Cell<u64>>,
     /// The highest term that has had a leader.
@@ -157,7 +158,7 @@ impl Failovers {
                 bypassed_at: now,
             });
             if let Some(lost_at) = self.lost_at.take() {
-                self.finished.push(now - lost_at);
+                self.longest = self.longest.max(Some(now - lost_at));
             }
         }
     }
@@ -169,7 +170,7 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
     }
 
     fn about(&self) -> &'static str {
-        "the time from the loss of a leader, as in a crash or a partition, until the next commit"
+        "the longest time from the loss of a leader, as in a crash or a partition, to a commit"
     }
 
     fn watches(&self) -> Watch {
@@ -178,6 +179,9 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
 
     fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) {
         let failovers = &mut self.failovers;
+        if failovers.period.is_over() && failovers.lost_at.is_none() {
+            return;
+        }
         match *seen {
             Observation::Received { from, to, .. } => failovers.on_message(from, to, world.now()),
             Observation::Crashed { host } if failovers.elected == Some(host) => {
@@ -199,18 +203,21 @@ impl<P: Protocol> Measure<P> for FailoverTime<P> {
                     failovers.on_leader_step(host, progress, world.now());
                 }
                 failovers.highest_commit = failovers.highest_commit.max(progress.commit);
+                failovers.period.observe(node, world);
             }
             _ => {}
         }
     }
 
-    fn value(&self, _: &RunTotals<'_>, world: &View<'_, P>) -> Option<f64> {
-        self.occurrences(world).into_iter().reduce(f64::max)
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
+        if self.failovers.lost_at.is_some() {
+            return Some(f64::INFINITY);
+        }
+        self.failovers.longest.map(|time| time.as_nanos() as f64)
     }
 
-    fn occurrences(&self, _: &View<'_, P>) -> Vec<f64> {
-        let finished = self.failovers.finished.iter().map(|time| time.as_nanos() as f64);
-        finished.chain(self.failovers.lost_at.map(|_| f64::INFINITY)).collect()
+    fn absence(&self) -> &'static str {
+        "no leader was lost"
     }
 }
 
@@ -220,7 +227,7 @@ impl<P: Protocol> Measure<P> for LeaderChanges {
     }
 
     fn about(&self) -> &'static str {
-        "the leaders elected after the first, even during the final reads after the load"
+        "the leaders elected after the first, until all hosts follow one leader after the heal"
     }
 
     fn watches(&self) -> Watch {
@@ -230,6 +237,10 @@ impl<P: Protocol> Measure<P> for LeaderChanges {
     fn observe(&mut self, _: &Observation<'_, P>, _: &View<'_, P>) {}
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
-        Some(self.leaders.get().saturating_sub(1) as f64)
+        Some(self.leaders.get().checked_sub(1)? as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        "no leader was elected"
     }
 }

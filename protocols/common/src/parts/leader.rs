@@ -13,6 +13,31 @@ pub fn leading_term<P: Protocol>(node: &P) -> Option<u64> {
     status.epoch.filter(|_| status.kind == RoleKind::Leader)
 }
 
+/// The time in which elections count. It ends once all running hosts are in the term of one leader
+/// after the heal, because only the final reads and the idle tail of the run follow.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ElectionPeriod {
+    is_over: bool,
+}
+
+impl ElectionPeriod {
+    pub(super) fn is_over(self) -> bool {
+        self.is_over
+    }
+
+    /// `node` has handled an event.
+    #[inline]
+    pub(super) fn observe<P: Protocol>(&mut self, node: &P, world: &View<'_, P>) {
+        if world.has_healed()
+            && !self.is_over
+            && let Some(term) = leading_term(node)
+        {
+            let mut terms = world.nodes().filter_map(|(_, other)| other.status().epoch);
+            self.is_over = terms.all(|other| other == term);
+        }
+    }
+}
+
 /// The selectors `leader` and `follower`.
 pub fn selectors<P: Protocol>() -> Vec<NamedSelector<P>> {
     let about = "hosts that consider themselves leader, highest term first";
@@ -92,6 +117,7 @@ pub fn elections<P: Protocol>() -> Box<dyn Measure<P>> {
 struct Elections {
     /// The terms in which a host was a candidate or the leader.
     terms: BTreeSet<u64>,
+    period: ElectionPeriod,
 }
 
 impl<P: Protocol> Measure<P> for Elections {
@@ -100,15 +126,19 @@ impl<P: Protocol> Measure<P> for Elections {
     }
 
     fn about(&self) -> &'static str {
-        "all elections of the run, won or not, including the first and those after the load"
+        "the elections, won or not, until all hosts follow one leader after the heal"
     }
 
     fn watches(&self) -> Watch {
         Watch::HANDLED
     }
 
-    fn observe(&mut self, seen: &Observation<'_, P>, _: &View<'_, P>) {
-        let Observation::Handled { node, .. } = seen else { return };
+    fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) {
+        let Observation::Handled { node, .. } = *seen else { return };
+        if self.period.is_over() {
+            return;
+        }
+        self.period.observe(node, world);
         let status = node.status();
         // A pre-vote does not raise the term. Term 0 therefore has candidates, but no election.
         if let Some(term) = status.epoch.filter(|term| *term > 0)
@@ -123,18 +153,11 @@ impl<P: Protocol> Measure<P> for Elections {
     }
 }
 
-/// The longest time without a leader after a crash. An open outage lasts until the end of the run.
+/// The longest time without a leader after a crash.
 #[derive(Default)]
 struct LeaderlessTime {
     crashes: LeaderCrashes,
     longest_ns: Option<u64>,
-}
-
-impl LeaderlessTime {
-    fn longest(&self, until: SimTime) -> Option<u64> {
-        let open = self.crashes.open_outage.map(|(_, since)| (until - since).as_nanos() as u64);
-        self.longest_ns.max(open)
-    }
 }
 
 impl<P: Protocol> Measure<P> for LeaderlessTime {
@@ -153,15 +176,22 @@ impl<P: Protocol> Measure<P> for LeaderlessTime {
     fn observe(&mut self, seen: &Observation<'_, P>, world: &View<'_, P>) {
         self.crashes.observe(seen, world.now());
         if let Observation::Handled { node, .. } = *seen
-            && let Some((crashed_term, _)) = self.crashes.open_outage
+            && let Some((crashed_term, since)) = self.crashes.open_outage
             && leading_term(node) > Some(crashed_term)
         {
-            self.longest_ns = self.longest(world.now());
+            self.longest_ns = self.longest_ns.max(Some((world.now() - since).as_nanos() as u64));
             self.crashes.open_outage = None;
         }
     }
 
-    fn value(&self, run: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
-        self.longest(run.end).map(|time| time as f64)
+    fn value(&self, _: &RunTotals<'_>, _: &View<'_, P>) -> Option<f64> {
+        if self.crashes.open_outage.is_some() {
+            return Some(f64::INFINITY);
+        }
+        self.longest_ns.map(|time| time as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        "no leader crashed"
     }
 }

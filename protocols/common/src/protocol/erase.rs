@@ -307,14 +307,13 @@ impl<P: Protocol> AnyRun for TypedRun<P> {
         let totals = RunTotals { end: self.sim.now(), messages: self.sim.counts() };
         let value = |active: &SharedMeasure<P>| {
             let measure = active.borrow();
-            let value = measure.value(&totals, &view)?;
-            Some(Measurement {
+            Measurement {
                 key: measure.name(),
-                value,
+                value: measure.value(&totals, &view).ok_or(measure.absence()),
                 occurrences: measure.occurrences(&view),
-            })
+            }
         };
-        self.measures.iter().filter_map(value).collect()
+        self.measures.iter().map(value).collect()
     }
 }
 
@@ -462,18 +461,19 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::history_measures().iter().find(|measure| measure.name == key)?.workload
     }
 
-    fn read(
-        &self,
-        history: &ClientHistory,
-        is_wanted: &dyn Fn(&str) -> bool,
-    ) -> Vec<(&'static str, f64)> {
+    fn read(&self, history: &ClientHistory, is_wanted: &dyn Fn(&str) -> bool) -> Vec<Measurement> {
         let mut wanted = S::history_measures();
         wanted.retain(|measure| is_wanted(measure.name));
         if wanted.is_empty() {
             return Vec::new();
         }
         let history = typed_history::<S>(history);
-        wanted.iter().filter_map(|measure| Some((measure.name, (measure.of)(&history)?))).collect()
+        let measurements = wanted.iter().map(|measure| Measurement {
+            key: measure.name,
+            value: (measure.of)(&history).ok_or(measure.absence),
+            occurrences: Vec::new(),
+        });
+        measurements.collect()
     }
 
     fn history_text(&self, history: &ClientHistory) -> String {

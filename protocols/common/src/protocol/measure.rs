@@ -5,6 +5,9 @@ use std::fmt;
 use seedbed_sim::control::MessageCounts;
 use seedbed_sim::{Node, Observation, SimTime, View, Watch};
 
+/// The reason why a measure has no value, unless it gives its own.
+pub(crate) const NOTHING_HAPPENED: &str = "nothing that it measures happened";
+
 /// A protocol-specific metric of a run, such as the time without a leader. A measure observes
 /// events like an invariant. It runs only if the scenario names it in `measures` or `checks`, or if
 /// it is one of the [main measures](crate::ProtocolInfo::main_measures).
@@ -44,8 +47,14 @@ pub trait Measure<N: Node> {
     /// `f64::INFINITY` means that the measured interval never ended.
     fn value(&self, run: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64>;
 
-    /// One value for each occurrence, if a run can have several, such as failovers. Sweeps show
-    /// these values. [`Measure::value`] must be the highest, so that a bound holds for each.
+    /// Why [`Measure::value`] can be `None`, in words that can follow "because".
+    fn absence(&self) -> &'static str {
+        NOTHING_HAPPENED
+    }
+
+    /// One value for each occurrence, if a run can have several, such as the spread of each rumor.
+    /// Sweeps pool these values. [`Measure::value`] must be the highest, so that a bound holds for
+    /// each.
     fn occurrences(&self, world: &View<'_, N>) -> Vec<f64> {
         let _ = world;
         Vec::new()

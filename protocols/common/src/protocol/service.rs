@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::params::Options;
 use crate::protocol::history::encoded_history;
+use crate::protocol::measure::NOTHING_HAPPENED;
 use crate::{ClientState, Measure, OperationMix, Properties, Protocol, Schema};
 
 /// Declares a [`Service`] from a name, an operation type and a result type. Both types need
@@ -264,8 +265,8 @@ crate::workload_options! {
 
 impl<S: TestableService> WorkloadKind<S> {
     /// Creates a workload that calls `next` to choose each operation. Its options and their
-    /// defaults are `clients` (3), `rate` (`"10/s"` in total), `timeout` (`"1s"`), `retries` and
-    /// `even` (both `false`).
+    /// defaults are `clients` (3), `rate` (`"10/s"` in total), `timeout` (`"1s"`), `retries`
+    /// (`true`) and `even` (`false`).
     ///
     /// ```
     /// # use seedbed_services_extra::counter::{Counter, CounterOp};
@@ -449,6 +450,8 @@ pub struct HistoryMeasure<S: Service> {
     pub of: HistoryMeasureFn<S>,
     /// The workload without which the measure has no value. Other scenarios cannot name it.
     pub workload: Option<&'static str>,
+    /// Why it can have no value, in words that can follow "because".
+    pub absence: &'static str,
 }
 
 impl<S: Service> HistoryMeasure<S> {
@@ -458,7 +461,13 @@ impl<S: Service> HistoryMeasure<S> {
         about: &'static str,
         of: impl Fn(&[HistoryRecord<S>]) -> Option<f64> + 'static,
     ) -> Self {
-        HistoryMeasure { name, about, of: Box::new(of), workload: None }
+        HistoryMeasure { name, about, of: Box::new(of), workload: None, absence: NOTHING_HAPPENED }
+    }
+
+    /// Says why the measure can have no value.
+    #[must_use]
+    pub fn absent_because(self, absence: &'static str) -> Self {
+        HistoryMeasure { absence, ..self }
     }
 }
 

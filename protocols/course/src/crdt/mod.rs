@@ -58,7 +58,7 @@ use seedbed_common::{
     default_contract, entry,
 };
 use seedbed_services::final_read_time;
-use seedbed_sim::Milestone;
+use seedbed_sim::{Milestone, NodeId, View};
 
 pub use bugs::Bug;
 pub use counter::{GCounter, PnCounter};
@@ -82,6 +82,25 @@ pub fn protocols() -> Vec<&'static dyn AnyProtocol> {
     ]
 }
 
+/// A host has caught up once its state includes the states that all hosts had.
+fn catch_up<C: Crdt>(
+    world: &View<'_, Replicated<C>>,
+) -> impl FnMut(NodeId, &Replicated<C>) -> bool + use<C> {
+    let mut wanted = C::default();
+    for (_, host) in world.nodes() {
+        wanted.merge(&host.state);
+    }
+    move |_, host| {
+        // If no host had any data, they need the first update.
+        if wanted == C::default() {
+            wanted.merge(&host.state);
+        }
+        let mut merged = host.state.clone();
+        merged.merge(&wanted);
+        wanted != C::default() && merged == host.state
+    }
+}
+
 impl<C: Crdt> Protocol for Replicated<C> {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: Params::schema,
@@ -93,12 +112,15 @@ impl<C: Crdt> Protocol for Replicated<C> {
     fn properties(_: &Params) -> Properties<Self> {
         Properties {
             invariants: vec![invariants::merge_is_join(), invariants::deltas_suffice()],
-            milestones: vec![Milestone::converged(
-                "state-converged",
-                "all hosts have the same state, and it is not empty",
-                |host: &Self| (host.state != C::default()).then_some(host.digest),
-                |_, _| true,
-            )],
+            milestones: vec![
+                Milestone::converged(
+                    "state-converged",
+                    "all hosts have the same state, and it is not empty",
+                    |host: &Self| (host.state != C::default()).then_some(host.digest),
+                    |_, _| true,
+                )
+                .catches_up(catch_up),
+            ],
             ..Properties::default()
         }
     }

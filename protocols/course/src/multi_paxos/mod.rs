@@ -336,7 +336,11 @@ impl<M: StateMachine> MultiPaxos<M> {
                 "all running acceptors have applied every proposal of a leader",
                 |world, _, node: &Self| node.has_replicated_all(world),
             )
-            .marks_convergence(),
+            .marks_convergence()
+            .catches_up(|world| {
+                let applied = world.nodes().map(|(_, node)| node.replica.applied).fold(1, Ord::max);
+                move |_, node: &Self| node.replica.applied >= applied
+            }),
         ]
     }
 

@@ -77,6 +77,10 @@ impl GossipNode for Plumtree {
     fn values(&self) -> impl Iterator<Item = u64> {
         self.known.keys().copied()
     }
+
+    fn knows(&self, value: u64) -> bool {
+        self.known.contains_key(&value)
+    }
 }
 
 impl Protocol for Plumtree {

@@ -164,5 +164,10 @@ fn milestones<P: Protocol>(deliveries: &Rc<RefCell<Deliveries>>) -> Vec<Mileston
         let seen = seen.borrow();
         seen.highest > 0 && world.nodes().all(|(host, _)| seen.of(host).last == seen.highest)
     });
+    let seen = Rc::clone(deliveries);
+    let agreed = agreed.catches_up(move |_| {
+        let (highest, seen) = (seen.borrow().highest.max(1), Rc::clone(&seen));
+        move |host, _: &P| seen.borrow().of(host).last >= highest
+    });
     vec![elected.marks_convergence(), recovered, agreed.marks_convergence()]
 }

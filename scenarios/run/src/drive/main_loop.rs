@@ -103,6 +103,7 @@ impl Run<'_> {
 
     /// Lets the kernel handle events until it needs the runner, or has reached the time `limit`.
     fn run_kernel(&mut self, limit: SimTime) -> Stop {
+        self.time_convergence();
         loop {
             // An action is a user's click. Its wake-up is scheduled only once all earlier events
             // are over, so that adding a click cannot change what happened before it.
@@ -121,6 +122,17 @@ impl Run<'_> {
                 }
                 stop => return stop,
             }
+        }
+    }
+
+    /// Lets the convergence time begin anew after a fault, unless one is still active that the heal
+    /// will end.
+    fn time_convergence(&mut self) {
+        let awaits_heal = self.injector.heal_at().is_some() && !self.injector.has_healed();
+        let log = &mut self.injector.active.log;
+        if !log.is_convergence_timed && (!awaits_heal || log.have_all_ended()) {
+            log.is_convergence_timed = true;
+            self.world.await_convergence();
         }
     }
 

@@ -24,6 +24,9 @@ pub(crate) struct FaultLog {
     pub(crate) drawn: Vec<String>,
     /// The random faults in the form that shrinking needs.
     pub(crate) decisions: Vec<Decision>,
+    /// Whether the kernel has learned of the latest start or end of a fault, or else of the start
+    /// of the run, so that it can time the convergence from there.
+    pub(crate) is_convergence_timed: bool,
 }
 
 /// A random fault that has been injected.
@@ -101,17 +104,24 @@ impl FaultLog {
         let source = cause.map(|firing| firing.source);
         let exposure =
             Exposure { fault_id: cause.map(|firing| firing.fault_id), ..Exposure::default() };
+        // A heal counts only through the faults that it ends.
+        self.is_convergence_timed &= kind == FaultKind::Heal;
         self.spans.push(Span { from: world.now(), until: None, kind, line, source, exposure });
         self.spans.len() - 1
     }
 
     pub(super) fn close_span(&mut self, span: usize, now: SimTime) {
+        self.is_convergence_timed &= self.spans[span].kind == FaultKind::Heal;
         let earlier_end = self.spans[span].until.replace(now);
         assert_eq!(
             earlier_end, None,
             "a fault of the kind `{}` ended twice",
             self.spans[span].kind
         );
+    }
+
+    pub(crate) fn have_all_ended(&self) -> bool {
+        self.spans.iter().rev().all(|span| span.until.is_some())
     }
 
     /// Records a fault that has no duration.

@@ -7,9 +7,9 @@ use seedbed_sim::control::TrafficMark;
 use seedbed_sim::{SimTime, VecMap};
 
 use super::MeasuredRun;
-use super::convergence::convergence_time;
+use super::convergence::has_converged;
 use super::counters::count_by_kind;
-use super::latency::{ClientMeasure, Demand};
+use super::latency::{ClientMeasure, Demand, NO_SUCCESS};
 use crate::faults::Span;
 use crate::outcome::RunEnd;
 use crate::world::World;
@@ -29,14 +29,16 @@ pub(crate) enum Per {
     Operation,
 }
 
-/// The value of a cost. It is infinite if the run has not finished its work, and `None` if there is
-/// nothing to divide by.
+/// The value of a cost, or the reason why it has none.
 pub(super) fn cost(
     run: &MeasuredRun<'_>,
     demand: &Demand,
     traffic: Traffic,
     per: Per,
-) -> Option<f64> {
+) -> Result<f64, &'static str> {
+    if *run.end != RunEnd::End || (run.has_stalled && demand.has_pending_request()) {
+        return Err("the run ended before its work was done");
+    }
     let amount = |mark: &TrafficMark| match traffic {
         Traffic::Messages => mark.messages() as f64,
         Traffic::Bytes => mark.bytes as f64,
@@ -44,23 +46,21 @@ pub(super) fn cost(
     let (start, end) =
         (TrafficMark::default(), TrafficMark::new(run.world.now(), run.world.counts()));
     let work_end = end_of_work(run).unwrap_or(&end);
-    let value = match per {
+    Ok(match per {
         Per::Run => amount(work_end),
         Per::Operation => {
-            let successes =
-                demand.measure(ClientMeasure::Successes).filter(|count| *count > 0.0)?;
-            amount(work_end) / successes
+            let successes = demand.measure(ClientMeasure::Successes);
+            amount(work_end) / successes.filter(|count| *count > 0.0).ok_or(NO_SUCCESS)?
         }
         Per::Second => {
             let success = run.world.first_success();
             let from = success.filter(|mark| demand.started() >= Some(mark.time)).unwrap_or(&start);
             if work_end.time <= from.time {
-                return None;
+                return Err("the work took no time");
             }
             (amount(work_end) - amount(from)) / (work_end.time - from.time).as_secs_f64()
         }
-    };
-    Some(if is_cut_short(run) { f64::INFINITY } else { value })
+    })
 }
 
 /// `None` for a run with neither clients nor a heal, all of which counts.
@@ -77,7 +77,7 @@ fn is_cut_short(run: &MeasuredRun<'_>) -> bool {
 /// The messages of the idle tail, by kind.
 pub(super) fn idle_messages(run: &MeasuredRun<'_>) -> VecMap<String, u64> {
     let world: &World = run.world;
-    let Some(last) = end_of_work(run).filter(|_| !is_cut_short(run)) else {
+    let Some(last) = end_of_work(run).filter(|_| *run.end == RunEnd::End) else {
         return VecMap::new();
     };
     let all = world.counts();
@@ -94,8 +94,7 @@ pub(super) fn idle_messages(run: &MeasuredRun<'_>) -> VecMap<String, u64> {
 pub(crate) fn series_end(run: &MeasuredRun<'_>) -> Option<SimTime> {
     let world = run.world;
     // The clients repeat their final operations only if the hosts were still converging.
-    let has_converged =
-        convergence_time(run).is_none_or(f64::is_finite) && world.finals.last_round.is_none();
+    let has_converged = has_converged(run) && world.finals.last_round.is_none();
     let has_settled = run.injector.has_healed() && has_converged && world.clients().have_finished();
     let last = world.latest_activity().filter(|_| has_settled && !is_cut_short(run))?;
     let onsets = run.injector.active.log.spans.iter().filter_map(Span::onset);

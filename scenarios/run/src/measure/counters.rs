@@ -2,8 +2,9 @@
 
 use std::borrow::Cow;
 
-use seedbed_sim::VecMap;
+use seedbed_interface::ClientHistory;
 use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, MessageCounts};
+use seedbed_sim::{HistoryEvent, VecMap};
 use serde::{Deserialize, Serialize};
 
 /// The message counters of a run. `sent + duplicated` equals the sum of all outcomes.
@@ -51,6 +52,26 @@ pub struct Operations {
     pub fail: u64,
     /// May or may not have taken effect.
     pub info: u64,
+}
+
+impl Operations {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Operations::default()
+    }
+}
+
+/// Counts the final operations. The outcome of one that is still in flight is unknown.
+pub(super) fn final_operations(history: &ClientHistory) -> Operations {
+    let (mut invoked, mut ok, mut fail) = (0, 0, 0);
+    for record in history.iter().filter(|record| record.last) {
+        match record.event {
+            HistoryEvent::Invoke { .. } => invoked += 1,
+            HistoryEvent::Ok(_) => ok += 1,
+            HistoryEvent::Fail => fail += 1,
+            HistoryEvent::Info => {}
+        }
+    }
+    Operations { ok, fail, info: invoked - ok - fail }
 }
 
 /// Names the message counts, and omits those that are zero.

@@ -5,7 +5,6 @@
 //! it is an outage from that fault on. Availability always counts from the beginning.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_format::{MeasurePart, Nanos};
@@ -52,6 +51,9 @@ impl OperationClass {
 /// An operation is overdue if it waits longer than this for its busy client, or longer than that
 /// client's timeout. Shorter waits are normal, because operations arrive at random times.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
+
+/// The reason why a measure of successful operations has no value.
+pub(super) const NO_SUCCESS: &str = "no operation succeeded";
 
 /// With fewer successes than this, unsent operations count as failures in the warning about them.
 const SUCCESSES_MIN: usize = 20;
@@ -133,8 +135,8 @@ impl Demand {
         for unsent in world.clients().unsent_operations() {
             let (client, due, ended) = (unsent.client, unsent.due, unsent.until);
             let is_read = kinds.next().unwrap_or_default();
-            let timing =
-                Timing { client, due, sent: ended, ended, ending: OperationEnd::Unsent, is_read };
+            let (ending, is_unknown) = (OperationEnd::Unsent, false);
+            let timing = Timing { client, due, sent: ended, ended, ending, is_read, is_unknown };
             if self.is_overdue(&timing) {
                 self.timings.push(timing);
             }
@@ -204,6 +206,44 @@ impl Demand {
         };
         let unanswered = timings.iter().filter(lacks_answer).count() as u64;
         (unanswered * 1000 > timings.len() as u64 * (1000 - thousandths)).then_some(unanswered)
+    }
+
+    /// When the first and the last operation that is not a read were sent.
+    pub(super) fn period_of_writes(&self) -> Option<(SimTime, SimTime)> {
+        let writes = self.requests.iter().filter(|timing| !timing.is_read);
+        let times = writes.map(|timing| timing.sent);
+        times.clone().min().zip(times.max())
+    }
+
+    /// The requests with an unknown outcome, including those that are still in flight.
+    pub(super) fn unknown_outcomes(&self) -> usize {
+        self.requests.iter().filter(|timing| timing.is_unknown).count()
+    }
+
+    /// Whether an operation is still in flight.
+    pub(super) fn has_pending_request(&self) -> bool {
+        self.requests.iter().any(|timing| timing.ending == OperationEnd::Pending)
+    }
+
+    /// The value of a measure, or the reason why it has none. If no operation has succeeded, a
+    /// latency would only show how long the clients were willing to wait.
+    pub(super) fn value(&self, measure: ClientMeasure) -> Result<f64, &'static str> {
+        let (class, why) = match measure {
+            ClientMeasure::Latency(OperationClass::Reads, _) => {
+                (OperationClass::Reads, "no read succeeded")
+            }
+            ClientMeasure::Latency(OperationClass::Writes, _) => {
+                (OperationClass::Writes, "no write succeeded")
+            }
+            ClientMeasure::Latency(OperationClass::All, _) | ClientMeasure::ServiceTime(_) => {
+                (OperationClass::All, NO_SUCCESS)
+            }
+            _ => return self.measure(measure).ok_or("no client had an operation to send"),
+        };
+        if !self.successes().any(|timing| class.include(timing)) {
+            return Err(why);
+        }
+        self.measure(measure).ok_or("no such operation was due after the start-up")
     }
 
     /// Times are in nanoseconds. `None` if no operation counts.
@@ -368,18 +408,6 @@ impl Demand {
              latencies leave it out",
             Nanos(started.nanos()).approximate()
         ))
-    }
-
-    /// The number of these clients' operations that timed out, if that is enough to show in a high
-    /// percentile.
-    pub(super) fn frequent_timeouts(&self, clients: Range<usize>) -> Option<usize> {
-        let is_own = |timing: &&Timing| {
-            !timing.client.is_operator() && clients.contains(&timing.client.index())
-        };
-        let own = self.timings.iter().filter(is_own);
-        let timeouts =
-            own.clone().filter(|timing| timing.ending == OperationEnd::Unanswered).count();
-        (timeouts * 100 > own.count()).then_some(timeouts)
     }
 
     /// Describes a run in which fewer than a tenth of the workloads' operations succeeded.

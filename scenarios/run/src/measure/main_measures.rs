@@ -50,7 +50,7 @@ impl MainMeasure {
         if !words.convergence_after_heal.is_empty() {
             let milestones = words.convergence_after_heal.join(" and ");
             let about =
-                format!("the time from the heal, or else from the start, until {milestones}");
+                format!("the time from the last fault, or else from the start, until {milestones}");
             all.push(MainMeasure { name: TIME_TO_CONVERGE.to_owned(), about });
         }
         all.extend(COSTS.iter().map(describe));

@@ -15,7 +15,7 @@ use seedbed_format::{Measure, Scenario, measure_name};
 use seedbed_sim::VecMap;
 
 use self::costs::idle_messages;
-use self::counters::{Messages, Operations, messages_of};
+use self::counters::{Messages, Operations, final_operations, messages_of};
 use self::latency::Demand;
 use self::standard::{STANDARD_MEASURES, StandardMeasure};
 use crate::faults::FaultInjector;
@@ -41,10 +41,14 @@ pub(super) struct MeasuredRun<'a> {
 pub(super) struct Measurements {
     pub(super) messages: Messages,
     pub(super) operations: Operations,
+    /// The part of `operations` that belongs to the final ones.
+    pub(super) final_operations: Operations,
     pub(super) demand: Demand,
     /// Invariant: no value is infinite. `unfinished` names such measures instead.
     pub(super) measures: VecMap<String, f64>,
     pub(super) unfinished: Vec<String>,
+    /// Why each measure that the scenario names has had nothing to measure.
+    pub(super) absent: VecMap<String, String>,
     /// The scenario's measures that only show how long the clients were willing to wait.
     pub(super) timed_out: Vec<String>,
     pub(super) occurrences: VecMap<String, Vec<Option<f64>>>,
@@ -61,14 +65,26 @@ impl Measurements {
         let info = ended.info + open_operations(world.records());
         let operations = Operations { ok: ended.ok, fail: ended.fail, info };
 
-        let mut measures = shared_measures(run, &demand);
+        let mut values = shared_measures(run, &demand);
         let mut occurrences = VecMap::new();
         for own in world.simulation.measures() {
-            measures.insert(own.key.to_owned(), own.value);
+            values.insert(own.key.to_owned(), own.value);
             if own.occurrences.len() > 1 {
                 let finished =
                     own.occurrences.iter().map(|value| value.is_finite().then_some(*value));
                 occurrences.insert(own.key.to_owned(), finished.collect());
+            }
+        }
+        let (mut measures, mut absent) = (VecMap::new(), VecMap::new());
+        for (key, value) in values {
+            match value {
+                Ok(value) => {
+                    measures.insert(key, value);
+                }
+                Err(reason) if run.scenario.wants_measure(&key) => {
+                    absent.insert(key, reason.to_owned());
+                }
+                Err(_) => {}
             }
         }
         let infinite = measures.iter().filter(|(_, number)| number.is_infinite());
@@ -81,7 +97,17 @@ impl Measurements {
         measures.retain(|_, number| !number.is_infinite());
         let timed_out = run.scenario.measures.iter().filter(|one| is_timed_out(one, &demand));
         let timed_out = timed_out.map(|measure| measure.name.clone()).collect();
-        Measurements { messages, operations, demand, measures, unfinished, timed_out, occurrences }
+        Measurements {
+            messages,
+            operations,
+            final_operations: final_operations(world.records()),
+            demand,
+            measures,
+            unfinished,
+            absent,
+            timed_out,
+            occurrences,
+        }
     }
 }
 
@@ -95,33 +121,31 @@ fn is_timed_out(measure: &Measure, demand: &Demand) -> bool {
 }
 
 /// The standard measures, the scenario's parts of them, and the measures of the service.
-fn shared_measures(run: &MeasuredRun<'_>, demand: &Demand) -> VecMap<String, f64> {
+fn shared_measures(
+    run: &MeasuredRun<'_>,
+    demand: &Demand,
+) -> VecMap<String, Result<f64, &'static str>> {
     let (world, scenario) = (run.world, run.scenario);
     let mut measures = VecMap::new();
     for standard in STANDARD_MEASURES.iter().filter(|one| one.is_taken(world, scenario)) {
-        if let Some(value) = standard.value(run, demand) {
-            measures.insert(standard.key.to_owned(), value);
-        }
+        measures.insert(standard.key.to_owned(), standard.value(run, demand));
     }
     for measure in &scenario.measures {
         if let Some(part) = &measure.part
             && let Some(standard) = StandardMeasure::find(&part.of)
-            && let Some(value) = standard.value(run, &demand.part(part))
         {
-            measures.insert(measure.name.clone(), value);
+            measures.insert(measure.name.clone(), standard.value(run, &demand.part(part)));
         }
     }
     let is_wanted = |key: &str| world.takes_measure(scenario, key);
-    for (key, value) in world.service.read(world.records(), &is_wanted) {
-        measures.insert(key.to_owned(), value);
+    for of_service in world.service.read(world.records(), &is_wanted) {
+        measures.insert(of_service.key.to_owned(), of_service.value);
     }
     measures
 }
 
-/// Explains why a measure that the scenario names has no value. The description of a measure says
-/// what it needs. `None` for the time of a milestone, which was simply not reached.
+/// Says that a measure which the scenario names has no value, and why.
 #[must_use]
-pub fn describe_no_value(measure: &Measure) -> Option<String> {
-    let (name, about) = (measure_name(&measure.name), measure.about.as_ref()?);
-    Some(format!("`{name}` has no value, because nothing that it measures happened. It is {about}"))
+pub fn describe_no_value(key: &str, reason: &str) -> String {
+    format!("`{}` has no value, because {reason}", measure_name(key))
 }

@@ -13,7 +13,6 @@ use super::latency::ClientMeasure::{
 };
 use super::latency::Demand;
 use super::latency::OperationClass::{All, Reads, Writes};
-use crate::series::meter::open_operations;
 use crate::util::text::count_of;
 use crate::world::World;
 
@@ -52,12 +51,15 @@ pub struct StandardMeasure {
     source: Source,
 }
 
+/// Computes a measure, or says why it has no value.
+type RunMeasure = fn(&MeasuredRun<'_>, &Demand) -> Result<f64, &'static str>;
+
 /// Where the value of a measure comes from.
 #[derive(Clone, Copy, Debug)]
 enum Source {
     Clients(ClientMeasure),
     Cost(Traffic, Per),
-    Run(fn(&MeasuredRun<'_>) -> Option<f64>),
+    Run(RunMeasure),
     /// A script or a search has counted it.
     Counted,
 }
@@ -156,12 +158,16 @@ pub const STANDARD_MEASURES: &[StandardMeasure] = &[
     of_run(
         TIME_TO_CONVERGE,
         convergence_time,
-        "the time until the hosts converge, from the heal, or from the start if there is none",
+        "the time from the end of the last fault, or else from the start, until the hosts agree",
     )
     .needs(MeasureNeed::Convergence),
     of_clients("operations_ok", Successes, "successful operations, without the final reads"),
-    of_run("operations_info", unknown_outcomes, "requests with an unknown outcome")
-        .needs(MeasureNeed::Clients),
+    of_run(
+        "operations_info",
+        |_, demand| Ok(demand.unknown_outcomes() as f64),
+        "requests with an unknown outcome, without the final reads",
+    )
+    .needs(MeasureNeed::Clients),
     of_clients(
         "success_share",
         SuccessShare,
@@ -179,17 +185,17 @@ pub const STANDARD_MEASURES: &[StandardMeasure] = &[
     ),
     of_run(
         CLIENTS_FINISHED_TIME,
-        |run| Some(run.clients_finished_after?.as_nanos() as f64),
+        clients_finished_time,
         "the time from the heal until clients finish",
     ),
     of_run(
         "messages_sent",
-        |run| Some(run.world.counts().sent as f64),
+        |run, _| Ok(run.world.counts().sent as f64),
         "every message of the run, including those of clients and of the idle tail",
     ),
     of_run(
         "bytes_sent",
-        |run| Some(run.world.counts().bytes as f64),
+        |run, _| Ok(run.world.counts().bytes as f64),
         "every byte of the run, including those of clients and of the idle tail",
     ),
     counted(OPERATIONS_COMMITTED, "the operations that a script has seen committed")
@@ -221,11 +227,7 @@ const fn of_cost(
     StandardMeasure { key, about, need: None, source: Source::Cost(traffic, per) }
 }
 
-const fn of_run(
-    key: &'static str,
-    value: fn(&MeasuredRun<'_>) -> Option<f64>,
-    about: &'static str,
-) -> StandardMeasure {
+const fn of_run(key: &'static str, value: RunMeasure, about: &'static str) -> StandardMeasure {
     StandardMeasure { key, about, need: None, source: Source::Run(value) }
 }
 
@@ -233,9 +235,9 @@ const fn counted(key: &'static str, about: &'static str) -> StandardMeasure {
     StandardMeasure { key, about, need: None, source: Source::Counted }
 }
 
-/// An operation that is still in flight at the end of the run has an unknown outcome too.
-fn unknown_outcomes(run: &MeasuredRun<'_>) -> Option<f64> {
-    Some((run.world.operations().info + open_operations(run.world.records())) as f64)
+fn clients_finished_time(run: &MeasuredRun<'_>, _: &Demand) -> Result<f64, &'static str> {
+    let time = run.clients_finished_after.ok_or("no clients finished after a heal")?;
+    Ok(time.as_nanos() as f64)
 }
 
 impl StandardMeasure {
@@ -252,14 +254,6 @@ impl StandardMeasure {
         is_counted || ALWAYS_TAKEN.contains(&self.key) || world.takes_measure(scenario, self.key)
     }
 
-    /// Whether this measure describes what the clients experience, which their habits can distort.
-    pub(super) fn is_of_clients(&self) -> bool {
-        matches!(
-            self.source,
-            Source::Clients(Throughput | Latency(..) | Availability | LongestSilence)
-        )
-    }
-
     /// Describes a latency that only shows how long the clients were willing to wait.
     pub(crate) fn describe_timeouts(&self, demand: &Demand) -> Option<String> {
         let Source::Clients(measure) = self.source else { return None };
@@ -268,15 +262,19 @@ impl StandardMeasure {
         Some(format!("{operations} got no answer, so `{name}` is only a lower bound"))
     }
 
-    /// `None` if there was nothing to measure, and infinite if the measure never finished.
-    pub(super) fn value(&self, run: &MeasuredRun<'_>, demand: &Demand) -> Option<f64> {
+    /// Infinite if the measure never finished. The error says why there was nothing to measure.
+    pub(super) fn value(
+        &self,
+        run: &MeasuredRun<'_>,
+        demand: &Demand,
+    ) -> Result<f64, &'static str> {
         match self.source {
-            Source::Clients(measure) => demand.measure(measure),
+            Source::Clients(measure) => demand.value(measure),
             Source::Cost(traffic, per) => cost(run, demand, traffic, per),
-            Source::Run(value) => value(run),
+            Source::Run(value) => value(run, demand),
             Source::Counted => {
-                let (_, count) = run.counted.iter().find(|(key, _)| *key == self.key)?;
-                Some(*count as f64)
+                let counted = run.counted.iter().find(|(key, _)| *key == self.key);
+                counted.map(|(_, count)| *count as f64).ok_or("no script or search counted it")
             }
         }
     }

@@ -1,13 +1,12 @@
 //! How the clients of each workload have fared.
 
 use seedbed_format::Scenario;
-use seedbed_sim::{ClientRecord, Retry, VecMap};
+use seedbed_sim::{ClientRecord, VecMap};
 use serde::{Deserialize, Serialize};
 
 use super::latency::Demand;
 use super::standard::{AVAILABILITY, StandardMeasure};
 use crate::outcome::Warning;
-use crate::util::text::count_of;
 use crate::world::World;
 
 /// For each workload, the kinds of operation that its clients have sent, and whether any of them
@@ -104,44 +103,9 @@ pub(crate) fn warnings_about_figures(
     if scenario.measures.iter().any(|measure| measure.name == AVAILABILITY) {
         warnings.extend(demand.describe_slow_start().map(|text| (Warning::SlowStart, text)));
     }
-    let mut named = scenario.measures.iter().filter_map(|one| StandardMeasure::find(&one.name));
+    let named = scenario.measures.iter().filter_map(|one| StandardMeasure::find(&one.name));
     let main = world.vocabulary.main_measures.iter().filter_map(|key| StandardMeasure::find(key));
-    let timeouts = named.clone().chain(main).find_map(|measure| measure.describe_timeouts(demand));
+    let timeouts = named.chain(main).find_map(|measure| measure.describe_timeouts(demand));
     warnings.extend(timeouts.map(|text| (Warning::Timeouts, text)));
-    // A short scenario asks for the default measures.
-    if named.any(StandardMeasure::is_of_clients) || scenario.defaulted.contains(&"workloads") {
-        let missing = describe_missing_retries(scenario, world, demand);
-        warnings.extend(missing.map(|text| (Warning::NoRetries, text)));
-    }
     warnings
-}
-
-/// Describes clients that give up after one request. A workload that states `retries`, even as
-/// `false`, means what it says.
-fn describe_missing_retries(scenario: &Scenario, world: &World, demand: &Demand) -> Option<String> {
-    if world.service.retry() != Retry::Never {
-        return None;
-    }
-    let kinds = world.service.workloads();
-    let mut clients = 0..0;
-    for (workload, count) in scenario.workloads.iter().zip(world.finals.client_counts()) {
-        clients = clients.end..clients.end + count as usize;
-        let Some(timeouts) = demand.frequent_timeouts(clients.clone()) else { continue };
-        let (_, schema) = kinds.iter().find(|((name, _), _)| *name == workload.name)?;
-        let can_retry = schema["properties"]["retries"].is_object();
-        let advice = if can_retry && workload.options.get("retries").is_none() {
-            format!("add \"retries\": true to the workload `{}`", workload.name)
-        } else if !can_retry && scenario.network.loss.is_some() {
-            "lose only messages between hosts, with a `loss` in `network.links` from `all` to `all`"
-                .to_owned()
-        } else {
-            continue;
-        };
-        return Some(format!(
-            "{} timed out after a single request, so the figures partly describe the clients: \
-             {advice}",
-            count_of(timeouts as u64, "operation")
-        ));
-    }
-    None
 }

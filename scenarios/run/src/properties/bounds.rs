@@ -52,7 +52,7 @@ impl MeasureBound {
     /// The time that a measure without a value has already taken, if the runner knows its start.
     fn elapsed_ns(&self, run: &Run<'_>) -> Option<f64> {
         let interval = self.interval(&run.world, &run.injector)?;
-        Some((run.world.now() - interval.start()).as_nanos() as f64)
+        Some((run.world.now() - interval.start(&run.world)).as_nanos() as f64)
     }
 
     /// The error describes a miss.
@@ -77,7 +77,9 @@ impl MeasureBound {
             )));
         }
         let Some(&value) = measured.measures.get(key) else {
-            return Ok(Judgement::Untested(format!("this run did not measure `{name}`")));
+            let mut why = format!("this run did not measure `{name}`");
+            why.extend(measured.absent.get(key).map(|reason| format!(", because {reason}")));
+            return Ok(Judgement::Untested(why));
         };
         // A time that is too long even with the help of the fast world has missed its deadline.
         let is_late = self.longest_ns().is_some_and(|longest_ns| value > longest_ns);
@@ -92,7 +94,7 @@ impl MeasureBound {
             };
             if !is_decided {
                 return Ok(Judgement::Untested(format!(
-                    "{timeouts}\nraise the clients' `timeout` above the bound, or set `retries`"
+                    "{timeouts}\nraise the clients' `timeout` above the bound"
                 )));
             }
         }
@@ -113,7 +115,7 @@ impl Property for MeasureBound {
         let deadline = self.missed_at(run.injector.heal_at()?)?;
         let measures = run.world.simulation.measures();
         let own = measures.iter().find(|own| own.key == self.measure)?;
-        own.value.is_infinite().then_some(deadline)
+        own.value.is_ok_and(f64::is_infinite).then_some(deadline)
     }
 
     fn report(&self, run: &Run<'_>, measured: &Measurements) -> Vec<Finding> {
@@ -141,14 +143,14 @@ impl ConvergenceDeadline {
 impl Property for ConvergenceDeadline {
     fn open_deadline(&self, run: &Run<'_>) -> Option<SimTime> {
         let interval = self.0.interval(&run.world, &run.injector)?;
-        self.0.missed_at(interval.start()).filter(|_| interval.is_open(&run.world, run.scenario))
+        let is_open = ConvergenceInterval::is_open(&run.world, run.scenario);
+        self.0.missed_at(interval.start(&run.world)).filter(|_| is_open)
     }
 
     fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
-        let Some(interval) = self.0.interval(&run.world, &run.injector) else { return Ok(()) };
         let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
         let scenario = run.scenario;
-        run.extend_while(deadline, |world| interval.is_open(world, scenario))
+        run.extend_while(deadline, |world| ConvergenceInterval::is_open(world, scenario))
     }
 
     /// [`MeasureBound`] judges the time.

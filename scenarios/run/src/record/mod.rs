@@ -100,6 +100,7 @@ fn record_of(run: &Run<'_>, measured: Measurements, conclusion: Conclusion) -> R
         milestones_after_heal: world.milestones().times().filter_map(after_heal).collect(),
         measures: measured.measures,
         unfinished: measured.unfinished,
+        absent: measured.absent,
         timed_out: measured.timed_out,
         occurrences: measured.occurrences,
         messages: measured.messages,
@@ -107,6 +108,7 @@ fn record_of(run: &Run<'_>, measured: Measurements, conclusion: Conclusion) -> R
         succeeded: succeeded_in(world),
         workloads: WorkloadSuccesses::of(request.scenario, world),
         operations: measured.operations,
+        final_operations: measured.final_operations,
         services: services.collect(),
 
         // The faults and other influences that the run has had.

@@ -70,11 +70,14 @@ pub struct RunRecord {
     /// job that never finished.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unfinished: Vec<String>,
+    /// The measures that the scenario names and that had nothing to measure, each with the reason.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub absent: VecMap<String, String>,
     /// The latencies among the scenario's `measures` that clients have cut off by giving up. Their
     /// true values may be any higher.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub timed_out: Vec<String>,
-    /// All values of each measure that occurred several times, such as the time of each failover.
+    /// All values of each measure that occurred several times, such as the spread of each rumor.
     /// `None` never finished. `measures` has the highest value.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub occurrences: VecMap<String, Vec<Option<f64>>>,
@@ -91,6 +94,9 @@ pub struct RunRecord {
     pub workloads: WorkloadSuccesses,
     /// Operation counters.
     pub operations: Operations,
+    /// The part of `operations` that belongs to the final operations.
+    #[serde(default, skip_serializing_if = "Operations::is_empty")]
+    pub final_operations: Operations,
     /// How often each kind of fault took effect.
     pub faults: VecMap<String, u64>,
     /// The outcome of each assertion in hosted code, such as a `sometimes!`.

@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize};
 /// The number of significant bits kept of each value.
 pub const KEPT_BITS: u32 = 8;
 
+/// The greatest relative error of a bucket's midpoint.
+pub const ERROR_MAX: f64 = 1.0 / (1 << KEPT_BITS) as f64;
+
 /// A log-linear histogram of integers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u64, u64)>", into = "Vec<(u64, u64)>")]
@@ -29,6 +32,12 @@ fn dropped_bits(number: u64) -> u32 {
 fn bucket_of(number: u64) -> u64 {
     let dropped = dropped_bits(number);
     number >> dropped << dropped
+}
+
+/// The lowest and the highest value that share a bucket with `number`.
+pub(super) fn bounds_of_bucket(number: u64) -> (u64, u64) {
+    let lowest = bucket_of(number);
+    (lowest, lowest + ((1_u64 << dropped_bits(lowest)) - 1))
 }
 
 fn middle_of(lowest: u64) -> u64 {

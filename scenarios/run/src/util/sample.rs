@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::util::histogram::Histogram;
+use crate::util::histogram::{Histogram, bounds_of_bucket};
 use crate::util::quantile::nearest_rank;
 
 /// Larger samples switch to a histogram, which bounds the memory of a long sweep. Its
@@ -14,15 +14,6 @@ const EXACT_MAX: usize = 10_000;
 const FINE_PARTS: u64 = 1 << 20;
 /// From this value on, a fraction is smaller than the error of the histogram.
 const FRACTIONS_BELOW: f64 = 256.0;
-
-/// How a sample stores new values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Precision {
-    /// In a histogram. A sweep uses this, so that its memory stays flat.
-    Rounded,
-    /// As they are, until there are too many. Reports use this.
-    Exact,
-}
 
 /// One value per run. Runs without a value are not counted. It serializes as its histogram.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -56,12 +47,11 @@ impl Sample {
     }
 
     /// Adds a value.
-    pub fn add(&mut self, number: f64, precision: Precision) {
+    pub fn add(&mut self, number: f64) {
         if self.parts == 1 && number < FRACTIONS_BELOW && number.fract() != 0.0 {
             self.refine();
         }
-        let has_room = self.buckets.is_empty() && self.exact.len() < EXACT_MAX;
-        if precision == Precision::Exact && has_room {
+        if self.buckets.is_empty() && self.exact.len() < EXACT_MAX {
             self.exact.push(number);
         } else {
             self.round();
@@ -124,6 +114,17 @@ impl Sample {
     #[must_use]
     pub fn quantile(&self, thousandths: u64, total: u64) -> Option<f64> {
         self.at_rank(nearest_rank(total, thousandths, 1000))
+    }
+
+    /// The lowest and the highest value that a result of [`Sample::quantile`] may stand for.
+    #[must_use]
+    pub fn range_of(&self, value: f64) -> (f64, f64) {
+        if !self.is_rounded() {
+            return (value, value);
+        }
+        let parts = self.parts as f64;
+        let (low, high) = bounds_of_bucket((value * parts).round() as u64);
+        (low as f64 / parts, high as f64 / parts)
     }
 
     /// Like [`Sample::quantile`], but runs without a value count as zero.
@@ -199,7 +200,7 @@ mod tests {
     fn sample(numbers: impl IntoIterator<Item = u32>) -> Sample {
         let mut sample = Sample::default();
         for number in numbers {
-            sample.add(f64::from(number), Precision::Exact);
+            sample.add(f64::from(number));
         }
         sample.finish();
         sample
@@ -210,8 +211,9 @@ mod tests {
         let rounded = |numbers: &[f64]| {
             let mut sample = Sample::default();
             for number in numbers {
-                sample.add(*number, Precision::Rounded);
+                sample.add(*number);
             }
+            sample.round();
             sample
         };
         assert_eq!(rounded(&[43.0, 45.0, 201.0]).at_rank(3), Some(201.0));

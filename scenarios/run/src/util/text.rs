@@ -16,7 +16,17 @@ pub fn is_time_measure(name: &str) -> bool {
 #[must_use]
 pub fn format_measure(name: &str, value: f64) -> String {
     match is_time_measure(name) {
-        true => Nanos(value as u64).approximate(),
+        true => {
+            // `approximate` cuts off the digits below this step.
+            let step = if value < 1e6 {
+                1.0
+            } else if value < 1e7 {
+                1e3
+            } else {
+                1e6
+            };
+            Nanos(((value / step).round() * step) as u64).approximate()
+        }
         false if value.abs() >= 1e4 => value.round().to_string(),
         false => ((value * 1e4).round() / 1e4).to_string(),
     }

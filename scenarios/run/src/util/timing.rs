@@ -25,6 +25,8 @@ pub(crate) struct Timing {
     pub(crate) ending: OperationEnd,
     /// Whether the operation only reads.
     pub(crate) is_read: bool,
+    /// Whether a single request may or may not have taken effect.
+    pub(crate) is_unknown: bool,
 }
 
 /// How an operation ended, for its client.
@@ -69,6 +71,7 @@ impl Timings {
                         ended: end,
                         ending: OperationEnd::Pending,
                         is_read,
+                        is_unknown: true,
                     };
                     let continued = latest_of_client.get(&client).filter(|previous| {
                         let has_succeeded =
@@ -95,6 +98,7 @@ impl Timings {
             let (request, whole) =
                 (&mut requests[latest.request], &mut operations[latest.operation]);
             (request.ended, request.ending) = (record.time, ending);
+            request.is_unknown = matches!(record.event, HistoryEvent::Info);
             // A transaction stays pending if the heal stops its client between two steps.
             let goes_on = latest.is_partial && ending == OperationEnd::Succeeded;
             whole.ended = record.time;
@@ -170,6 +174,7 @@ mod tests {
             ended: SimTime::from_nanos(ended),
             ending,
             is_read: false,
+            is_unknown: false,
         };
         let found = latencies(&[
             timing(0, 0, 10, OperationEnd::Succeeded),

@@ -50,8 +50,9 @@ pub fn facts(output: &RunOutput, is_verbose: bool) -> String {
     line("also fails", &record.also.join(", "));
     line("digest", &record.digest.to_string());
     line("messages", &count_messages(record));
-    let operations = &record.operations;
-    let (ok, fail, info) = (operations.ok, operations.fail, operations.info);
+    // Clients repeat their final operations until they succeed, so a failure of one says little.
+    let (all, finals) = (&record.operations, &record.final_operations);
+    let (ok, fail, info) = (all.ok - finals.ok, all.fail - finals.fail, all.info - finals.info);
     if ok + fail + info > 0 {
         line("operations", &format!("{ok} ok, {fail} failed, {info} with unknown outcome"));
     }

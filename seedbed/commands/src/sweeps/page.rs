@@ -33,7 +33,7 @@ pub(crate) fn write_index(
     seed_pages: Option<SeedPages<'_>>,
 ) {
     let file = out.file("index.html");
-    // The report has only histograms, so that its memory stays flat. The plots need exact values.
+    // The rows also have the seeds behind the values, to which the page links.
     let written = read_results(&[out.to_path_buf()]).and_then(|results| {
         if report.is_complete() {
             draw_study(console, out, &results);

@@ -22,6 +22,7 @@ pub(crate) use self::cause::saturated_link;
 use self::cause::{Cause, slowest_round_trip, slowest_sync, why_late};
 use super::Run;
 use crate::faults::list;
+use crate::measure::{MeasuredRun, Measurements};
 use crate::outcome::{Reason, RunEnd};
 use crate::world::World;
 
@@ -65,6 +66,8 @@ pub(crate) struct RecoveryProgress {
 pub(crate) struct Stall {
     pub(crate) time: SimTime,
     pub(crate) event: u64,
+    /// The figures of the run until then.
+    pub(crate) measured: Measurements,
     /// The property that waited, and what it waited for.
     pub(crate) property: String,
     description: String,
@@ -269,7 +272,9 @@ impl Run<'_> {
     }
 
     fn make_world_fast(&mut self, wait: &Awaited<'_>) {
+        let measured = Measurements::of(&MeasuredRun { has_stalled: true, ..self.for_measures() });
         self.progress.stall = Some(Stall {
+            measured,
             time: self.world.now(),
             event: self.world.events(),
             property: wait.property.to_owned(),

@@ -50,10 +50,8 @@ impl RunArgs {
         text += &describe_defaults(&Description::of(&[&run.unit], &[]));
         text += &run_text::facts(output, self.verbose.is_set);
         if record.verdict == Verdict::Pass {
-            let measures = run.unit.scenario.measures.iter();
-            let missing = measures.filter(|measure| record.values(&measure.name).is_empty());
-            for message in missing.filter_map(describe_no_value) {
-                push_wrapped(&mut text, "warning", &message);
+            for (key, reason) in &record.absent {
+                push_wrapped(&mut text, "warning", &describe_no_value(key, reason));
             }
         }
         text
