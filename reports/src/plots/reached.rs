@@ -17,10 +17,12 @@ use super::unit::Unit;
 const BANDS_MAX: usize = 3;
 /// With more points than this, a grid of several fields shows only one value of its first field.
 const POINTS_MAX: usize = 6;
+/// With more hosts than this, the first doublings lie too low on a linear axis to be seen.
+const LINEAR_HOSTS_MAX: u64 = 20;
 
-/// The plot of the milestones that the protocols mark as the convergence of one host. Returns
-/// `None` if they mark none, or if no run has series.
-pub(super) fn convergence(context: &PlotContext<'_>) -> Option<Figure> {
+/// The plot of the milestones that the protocols mark as the convergence of one host. A large
+/// cluster gets a second plot, of its doublings. Empty if they mark none, or if no run has series.
+pub(super) fn convergence(context: &PlotContext<'_>) -> Vec<Figure> {
     let marked = |member: &Member<'_>| {
         let Group { source, spread, .. } = member.group;
         let all = context.sources[*source].convergence.get(&spread.protocol);
@@ -48,12 +50,38 @@ pub(super) fn convergence(context: &PlotContext<'_>) -> Option<Figure> {
         }
     }
     if reached.is_empty() {
-        return None;
+        return Vec::new();
     }
     let mut figure = figure(context, "hosts-reached", "Hosts reached over time".into(), &reached);
     let meaning = format!("Reached means that {}.", meanings.join(", or that "));
     figure.note = sentences([meaning, figure.note].into_iter().chain(left_out).chain(unmarked));
     figure.source = context.source_of(&Vec::from_iter(&members));
+    let doublings = doublings(context, &figure, &reached);
+    [figure].into_iter().chain(doublings).collect()
+}
+
+/// The curves of `shares` as numbers of hosts, on an axis with a tick at each doubling.
+fn doublings(context: &PlotContext<'_>, shares: &Figure, reached: &[ReachCurve]) -> Option<Figure> {
+    let most = reached.iter().map(|curve| curve.hosts).max()?;
+    if most <= LINEAR_HOSTS_MAX {
+        return None;
+    }
+    let mut figure = shares.clone();
+    for (curve, ReachCurve { hosts, .. }) in figure.curves.iter_mut().zip(reached) {
+        let count = |share: f64| (share * *hosts as f64).round();
+        for point in &mut curve.points {
+            point.y = count(point.y);
+            point.band = point.band.map(|(low, high)| (count(low), count(high)));
+        }
+    }
+    if figure.curves.iter().flat_map(|curve| &curve.points).all(|point| point.y < 2.0) {
+        return None;
+    }
+    let powers = (0..=most.ilog2()).map(|power| (1_u64 << power) as f64);
+    figure.y = Axis::new("hosts reached", Scale::Marked(powers.collect()));
+    figure.name = context.name("hosts-reached-doublings");
+    figure.title = "Doublings of the hosts reached".to_owned();
+    figure.note += " Steady doubling is a straight line.";
     Some(figure)
 }
 
@@ -76,11 +104,12 @@ fn comparable_members<'a>(context: &PlotContext<'a>) -> (Vec<Member<'a>>, Option
     (members.into_iter().cloned().collect(), note)
 }
 
-/// The plot of [`convergence`], if there is one. Otherwise a single group gets one figure with a
+/// The plots of [`convergence`], if there are any. Otherwise a single group gets one figure with a
 /// curve per milestone, and several groups get one figure per milestone.
 pub(super) fn all(context: &PlotContext<'_>) -> Vec<Figure> {
-    if let Some(figure) = convergence(context) {
-        return vec![figure];
+    let figures = convergence(context);
+    if !figures.is_empty() {
+        return figures;
     }
     let (members, left_out) = comparable_members(context);
     let timed: Vec<(&Member<'_>, &OverTime)> = members
@@ -125,19 +154,23 @@ struct ShareTimes {
 struct ReachCurve {
     name: String,
     style: Style,
+    /// The number of hosts that make a share of 1.
+    hosts: u64,
     steps: Vec<ShareTimes>,
 }
 
 impl ReachCurve {
     fn new(name: String, style: Style, series: &OverTime, milestone: &str) -> ReachCurve {
-        let step = |(share, times): (f64, Histogram)| {
+        let reach = series.reached.get(milestone);
+        let hosts = reach.map_or(1, Reach::hosts);
+        let step = |(level, times): (u64, Histogram)| {
             let times = Sample::of_histogram(&times, 1);
             let [early, middle, late] =
                 [100, 500, 900].map(|thousandths| times.quantile(thousandths, series.runs));
-            ShareTimes { share, early, middle, late }
+            ShareTimes { share: level as f64 / hosts as f64, early, middle, late }
         };
-        let shares = series.reached.get(milestone).map(Reach::shares).unwrap_or_default();
-        ReachCurve { name, style, steps: shares.into_iter().map(step).collect() }
+        let levels = reach.map(Reach::times_by_level).unwrap_or_default();
+        ReachCurve { name, style, hosts, steps: levels.into_iter().map(step).collect() }
     }
 
     fn times(&self) -> impl Iterator<Item = f64> {

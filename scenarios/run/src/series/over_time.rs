@@ -37,20 +37,32 @@ impl OverTime {
     }
 }
 
-/// The maximum number of levels in a [`Reach`]. A cluster with more hosts gets one level per 5 % of
-/// its hosts, instead of one per host.
-const LEVELS_MAX: u64 = 20;
-
-/// How long a milestone takes to spread across the hosts, in nanoseconds. A *level* is a share of
-/// the hosts, such as 50 %. Each level has a histogram of the time until that share reached the
-/// milestone. A run counts only for the levels that it reached.
+/// How long a milestone takes to spread across the hosts, in nanoseconds. A *level* is a number of
+/// hosts. Each level has a histogram of the time until that many had reached the milestone. A run
+/// counts only for the levels that it reached.
 ///
-/// Runs with different host counts can have different numbers of levels. Such runs use separate
-/// histograms, so the result does not depend on the order of runs.
+/// Each size of cluster has its own histograms, so the result does not depend on the order of runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Reach {
-    by_levels: VecMap<u64, Vec<Histogram>>,
+    /// For each number of hosts, one histogram for each of its `levels`.
+    by_hosts: VecMap<u64, Vec<Histogram>>,
+}
+
+/// The levels of a cluster, in ascending order. They include each count up to 16 and each power of
+/// two, which show the first doublings. Later steps grow to at most 1/32 of the hosts.
+///
+/// Summaries store only the histograms, so these numbers are part of their format.
+fn levels(hosts: u64) -> Vec<u64> {
+    let mut levels = Vec::new();
+    let mut level = 1;
+    while level < hosts {
+        levels.push(level);
+        let step_max = (level / 8).min(hosts / 32).max(1);
+        level = level.saturating_add(1 << step_max.ilog2());
+    }
+    levels.push(hosts);
+    levels
 }
 
 impl Reach {
@@ -60,33 +72,39 @@ impl Reach {
         let mut times: Vec<u64> = times.collect();
         times.sort_unstable();
         let hosts = hosts.max(1);
-        let levels = hosts.min(LEVELS_MAX);
-        let histograms = self.by_levels.entry(levels).or_default();
-        histograms.resize(levels as usize, Histogram::default());
-        for (level, histogram) in (1_u64..).zip(histograms) {
-            // The number of hosts needed for a share of `level / levels`.
-            let host = (u128::from(level) * u128::from(hosts)).div_ceil(u128::from(levels));
-            let Some(time) = times.get(host as usize - 1) else { break };
+        let levels = levels(hosts);
+        let histograms = self.by_hosts.entry(hosts).or_default();
+        histograms.resize(levels.len(), Histogram::default());
+        for (level, histogram) in levels.into_iter().zip(histograms) {
+            let Some(time) = times.get(level as usize - 1) else { break };
             histogram.record(*time);
         }
     }
 
-    /// Each share of hosts with its histogram, in ascending order. If a run has no level for a
-    /// share, its next higher level is used.
+    /// The number of hosts in the largest cluster, and at least 1.
     #[must_use]
-    pub fn shares(&self) -> Vec<(f64, Histogram)> {
-        let most = self.by_levels.keys().copied().max().unwrap_or(0).min(LEVELS_MAX);
-        let share = |level: u64| {
-            let mut all = Histogram::default();
-            for (levels, histograms) in &self.by_levels {
-                let own = level.saturating_mul(*levels).div_ceil(most).max(1);
-                if let Some(histogram) = histograms.get(own as usize - 1) {
-                    all.merge(histogram);
+    pub fn hosts(&self) -> u64 {
+        self.by_hosts.keys().copied().fold(1, u64::max)
+    }
+
+    /// Each level of the largest cluster with its histogram, in ascending order. A smaller cluster
+    /// contributes its first level with at least the same share of the hosts.
+    #[must_use]
+    pub fn times_by_level(&self) -> Vec<(u64, Histogram)> {
+        let most = self.hosts();
+        let empty = |level| (level, Histogram::default());
+        let mut all: Vec<(u64, Histogram)> = levels(most).into_iter().map(empty).collect();
+        for (hosts, histograms) in &self.by_hosts {
+            let own_levels = levels(*hosts);
+            for (level, times) in &mut all {
+                let needed = (u128::from(*level) * u128::from(*hosts)).div_ceil(u128::from(most));
+                let index = own_levels.partition_point(|own| u128::from(*own) < needed);
+                if let Some(histogram) = histograms.get(index) {
+                    times.merge(histogram);
                 }
             }
-            (level as f64 / most as f64, all)
-        };
-        (1..=most).map(share).collect()
+        }
+        all
     }
 }
 
@@ -100,28 +118,40 @@ mod tests {
         reach.add(4, [200, 100].into_iter());
         reach.add(4, [10, 20, 30, 40].into_iter());
         reach.add(4, [].into_iter());
-        let shares = reach.shares();
-        let counts: Vec<(f64, u64)> =
-            shares.iter().map(|(share, times)| (*share, times.count())).collect();
-        assert_eq!(counts, [(0.25, 2), (0.5, 2), (0.75, 1), (1.0, 1)]);
-        assert_eq!(shares[1].1, Histogram::from_iter([20, 200]));
+        let levels = reach.times_by_level();
+        let counts = Vec::from_iter(levels.iter().map(|(level, times)| (*level, times.count())));
+        assert_eq!(counts, [(1, 2), (2, 2), (3, 1), (4, 1)]);
+        assert_eq!(levels[1].1, Histogram::from_iter([20, 200]));
     }
 
     #[test]
-    fn many_hosts_have_twenty_levels_and_few_others_are_fitted_in() {
+    fn a_large_cluster_has_each_doubling_and_few_levels() {
+        for hosts in [21, 128, 1000, 100_000] {
+            let levels = levels(hosts);
+            assert_eq!(levels[..16], Vec::from_iter(1..=16));
+            assert!((0..=hosts.ilog2()).all(|power| levels.contains(&(1 << power))), "{hosts}");
+            assert!(levels.len() < 150 && levels.last() == Some(&hosts), "{levels:?}");
+        }
+    }
+
+    #[test]
+    fn a_smaller_cluster_counts_by_its_share() {
         let mut reach = Reach::default();
+        reach.add(2, [7, 9].into_iter());
         reach.add(100, 1..=100);
-        let shares = reach.shares();
-        assert_eq!(shares.len(), 20);
-        assert_eq!(shares[0], (0.05, Histogram::from_iter([5])));
-        assert_eq!(shares[19], (1.0, Histogram::from_iter([100])));
-        let mut other = Reach::default();
-        other.add(2, [7, 9].into_iter());
-        other.add(100, 1..=100);
-        let shares = other.shares();
-        assert_eq!(shares[9].1, Histogram::from_iter([7, 50]));
-        assert_eq!(shares[10].1, Histogram::from_iter([9, 55]));
-        let text = serde_json::to_string(&other).unwrap();
-        assert_eq!(serde_json::from_str::<Reach>(&text).unwrap(), other);
+        let times: VecMap<u64, Histogram> = reach.times_by_level().into_iter().collect();
+        assert_eq!(times[&50], Histogram::from_iter([7, 50]));
+        assert_eq!(times[&52], Histogram::from_iter([9, 52]));
+        let text = serde_json::to_string(&reach).unwrap();
+        assert_eq!(serde_json::from_str::<Reach>(&text).unwrap(), reach);
+    }
+
+    /// Stored summaries may have twenty levels for a larger cluster, one for each 5 % of its hosts.
+    #[test]
+    fn twenty_levels_are_twentieths() {
+        let histograms = Vec::from_iter((1..=20).map(|time| Histogram::from_iter([time])));
+        let reach: Reach = serde_json::from_value(serde_json::json!({ "20": histograms })).unwrap();
+        assert_eq!(reach.hosts(), 20);
+        assert_eq!(reach.times_by_level(), Vec::from_iter((1..=20).zip(histograms)));
     }
 }
