@@ -60,6 +60,11 @@ fn draw_mesh<B: DrawingBackend>(
     }))?;
 
     let no_label = |_: &f64| String::new();
+    let first_line = |value: &f64| {
+        let mut labels = layout.x.ticks.iter().zip(&layout.x_labels.lines);
+        let lines = labels.find(|(tick, _)| tick.value == *value);
+        lines.and_then(|(_, lines)| lines.first().cloned()).unwrap_or_default()
+    };
     let mut mesh = chart.configure_mesh();
     mesh.bold_line_style(stroke(GRID, 1.0))
         .light_line_style(stroke(GRID.mix(0.35), 1.0))
@@ -68,8 +73,10 @@ fn draw_mesh<B: DrawingBackend>(
         .label_style(font(TICK_SIZE))
         .axis_desc_style(font(LABEL_SIZE))
         .y_desc(layout.y.title(&figure.y));
-    if layout.has_upward_names {
+    if layout.x_labels.is_upward {
         mesh.x_label_formatter(&no_label);
+    } else {
+        mesh.x_label_formatter(&first_line);
     }
     if figure.y.has_names() {
         mesh.y_label_formatter(&no_label);
@@ -82,11 +89,17 @@ fn draw_mesh<B: DrawingBackend>(
 fn draw_labels<B: DrawingBackend>(area: &Area<B>, layout: &Layout) -> Drawn<B::ErrorType> {
     let Layout { left, right, top, bottom, .. } = *layout;
     let name_style = aligned(&font(TICK_SIZE), HPos::Right);
-    if layout.has_upward_names {
-        let style = name_style.transform(FontTransform::Rotate270);
-        for tick in &layout.x.ticks {
-            let x = layout.x.position(tick.value, (left, right));
-            area.draw_text(&tick.label, &style, units_of(x, bottom + 2.0 * TICK_LENGTH))?;
+    let upward_style = name_style.transform(FontTransform::Rotate270);
+    let line_style = aligned(&font(TICK_SIZE), HPos::Center);
+    for (tick, lines) in layout.x.ticks.iter().zip(&layout.x_labels.lines) {
+        let (x, y) = (layout.x.position(tick.value, (left, right)), bottom + 2.0 * TICK_LENGTH);
+        for (index, line) in lines.iter().enumerate() {
+            if layout.x_labels.is_upward {
+                area.draw_text(line, &upward_style, units_of(x, y))?;
+            } else if index > 0 {
+                let middle = y + TICK_SIZE / 2.0 + NAME_LINE * index as f64;
+                area.draw_text(line, &line_style, units_of(x, middle))?;
+            }
         }
     }
     for (row, lines) in layout.y_names.iter().enumerate() {

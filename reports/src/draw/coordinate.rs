@@ -64,10 +64,8 @@ impl Coordinate {
         let mut coordinate = match &axis.scale {
             Scale::Names(names) => Coordinate::categorical(names, room),
             Scale::Share => Coordinate::from_zero(0.0, 1.0, 0.0, room),
-            Scale::Span if grows_by_factors(values) => Coordinate::of_factors(values, room),
-            Scale::Auto | Scale::Span if extent.spans_two_decades() => {
-                Coordinate::logarithmic(&extent, room)
-            }
+            Scale::Marked(marks) => Coordinate::marked(marks, values, room),
+            Scale::Auto if extent.spans_two_decades() => Coordinate::logarithmic(&extent, room),
             Scale::Logarithmic if extent.lowest_positive.is_finite() => {
                 Coordinate::logarithmic(&extent, room)
             }
@@ -78,7 +76,7 @@ impl Coordinate {
                 Coordinate::from_zero(extent.lowest, extent.highest, step_min, room)
             }
         };
-        if axis.scale == Scale::Span {
+        if matches!(axis.scale, Scale::Span | Scale::Marked(_)) {
             // Such an axis has points at both ends. Keep their markers off the frame.
             coordinate.padding = MARKER_ROOM;
         }
@@ -185,27 +183,19 @@ impl Coordinate {
         coordinate
     }
 
-    /// A logarithmic axis from the lowest to the highest value of a parameter. Its ticks are those
-    /// values, such as 8, 16 and 32, if their labels have room.
-    fn of_factors(values: &[f64], room: AxisRoom) -> Coordinate {
-        let values = distinct(values);
-        let tick = |value: &f64| {
-            let is_whole = value.fract() == 0.0;
-            Tick {
-                value: *value,
-                label: if is_whole { label(*value, 0) } else { value.to_string() },
-            }
-        };
-        let (lowest, highest) = (values[0], values[values.len() - 1]);
-        let mut coordinate = Coordinate::linear(lowest..highest, values.iter().map(tick).collect());
-        coordinate.is_logarithmic = true;
-        let decade = (room.length() - 2.0 * MARKER_ROOM) / libm::log10(highest / lowest);
-        let has_room = coordinate.ticks.windows(2).all(|pair| {
-            let widths = pair.iter().map(|tick| text_width(&tick.label, TICK_SIZE, false));
-            let distance = decade * libm::log10(pair[1].value / pair[0].value);
-            distance >= widths.sum::<f64>() / 2.0 + LABEL_GAP
-        });
-        if has_room { coordinate } else { Coordinate::logarithmic(&Extent::of(&values), room) }
+    /// An axis from the lowest to the highest of the `marks` and the `values`, with a tick at each
+    /// mark.
+    fn marked(marks: &[f64], values: &[f64], room: AxisRoom) -> Coordinate {
+        let extent = Extent::of(&[marks, values].concat());
+        let mut coordinate = Coordinate::spanning(&extent, room);
+        if grows_by_factors(marks) || Extent::of(marks).spans_two_decades() {
+            coordinate.range = extent.lowest_positive..extent.highest;
+            coordinate.is_logarithmic = true;
+            coordinate.has_break = extent.lowest <= 0.0;
+        }
+        let tick = |value| Tick { value, label: mark_label(value) };
+        coordinate.ticks = distinct(marks).into_iter().map(tick).collect();
+        coordinate
     }
 
     /// The position of a value on an axis between these `ends`. All positions are in pixels.
@@ -335,6 +325,14 @@ fn log_label(value: f64) -> String {
     label(value, power_of(value))
 }
 
+/// A whole number in full, and any other with up to four significant digits.
+fn mark_label(value: f64) -> String {
+    if value.fract() == 0.0 {
+        return label(value, 0);
+    }
+    format!("{value:.3e}").parse().unwrap_or(value).to_string()
+}
+
 /// Formats a multiple of `10^power`: `0.05`, `20,000`, `5×10⁹`.
 fn label(value: f64, power: i32) -> String {
     let sign = if value < 0.0 { "\u{2212}" } else { "" };
@@ -371,6 +369,10 @@ mod tests {
         Coordinate::fit(&Axis::new("", scale), values, AxisRoom::Horizontal(length))
     }
 
+    fn marked(marks: &[f64]) -> Coordinate {
+        across(Scale::Marked(marks.to_vec()), marks, 600.0)
+    }
+
     fn labels_of(coordinate: Coordinate) -> Vec<String> {
         coordinate.ticks.into_iter().map(|tick| tick.label).collect()
     }
@@ -401,12 +403,12 @@ mod tests {
     }
 
     #[test]
-    fn the_axis_of_a_parameter_has_whole_ticks_and_room_for_markers() {
+    fn a_span_has_whole_ticks_and_room_for_markers() {
         let span = |values: [f64; 3]| across(Scale::Span, &values, 600.0);
         assert_eq!(labels_of(span([3.0, 4.0, 5.0])), ["3", "4", "5"]);
         assert!(span([0.5, 1.0, 1.5]).ticks.len() > 3);
         assert_eq!(span([3.0, 5.0, 9.0]).map(&3.0, (0, 2400)), units(MARKER_ROOM));
-        assert_eq!(span([1.0, 10.0, 1000.0]).map(&1.0, (0, 2400)), units(MARKER_ROOM));
+        assert_eq!(marked(&[1.0, 10.0, 1000.0]).map(&1.0, (0, 2400)), units(MARKER_ROOM));
     }
 
     #[test]
@@ -421,19 +423,27 @@ mod tests {
 
     #[test]
     fn a_parameter_that_grows_by_factors_gets_a_logarithmic_axis() {
-        let is_logarithmic = |values: &[f64]| across(Scale::Span, values, 360.0).is_logarithmic;
+        let is_logarithmic = |values: &[f64]| marked(values).is_logarithmic;
         let doubling = [8.0, 16.0, 32.0, 64.0, 128.0];
         assert!(is_logarithmic(&doubling) && is_logarithmic(&[10.0, 25.0, 50.0, 100.0]));
-        assert_eq!(
-            labels_of(across(Scale::Span, &doubling, 360.0)),
-            ["8", "16", "32", "64", "128"]
-        );
         let even = [10.0, 40.0, 70.0, 100.0];
         for values in [&even[..], &[1.0, 2.0, 4.0], &[0.0, 1.0, 5.0, 20.0], &[3.0, 50.0]] {
             assert!(!is_logarithmic(values), "{values:?}");
         }
-        let crowded = labels_of(across(Scale::Span, &[10.0, 11.0, 100.0, 1000.0], 360.0));
-        assert!(!crowded.contains(&"11".to_owned()), "{crowded:?}");
+    }
+
+    #[test]
+    fn the_axis_of_a_parameter_marks_its_values_and_ends_at_them() {
+        for (marks, expected) in [
+            (&[1.0, 2.0, 4.0, 8.0, 9.0, 16.0, 32.0][..], "1 2 4 8 9 16 32"),
+            (&[9.0, 3.0, 5.0], "3 5 9"),
+            (&[0.0, 0.1 + 0.2, 3.0, 1200.0], "0 0.3 3 1,200"),
+        ] {
+            let axis = marked(marks);
+            let ends = [0, marks.len() - 1].map(|end| axis.map(&axis.ticks[end].value, (0, 2400)));
+            assert_eq!(ends, [units(MARKER_ROOM), 2400 - units(MARKER_ROOM)], "{marks:?}");
+            assert_eq!(labels_of(axis).join(" "), expected);
+        }
     }
 
     #[test]

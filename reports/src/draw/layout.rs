@@ -9,6 +9,7 @@ use super::legend::Legend;
 use super::moments::MomentLabels;
 use super::pen::{LABEL_SIZE, NOTE_SIZE, TICK_SIZE, TITLE_SIZE, units, units_of};
 use super::surface::{Area, Drawn};
+use super::x_labels::XLabels;
 use crate::figure::Figure;
 use crate::font::{shortened, text_width, wrapped};
 
@@ -59,8 +60,7 @@ pub(super) struct Layout {
     /// The lines of each name on a categorical y axis.
     pub y_names: Vec<Vec<String>>,
     pub moments: MomentLabels,
-    /// Whether the x categories are rotated to avoid overlaps.
-    pub has_upward_names: bool,
+    pub x_labels: XLabels,
     pub legend: Legend,
     pub legend_top: f64,
     pub notes: Vec<String>,
@@ -92,18 +92,17 @@ impl Layout {
         let right = width - MARGIN - right_room(figure, &fit_x(width - MARGIN)).ceil();
         let x = fit_x(right);
 
-        let slot = (right - left) / x.ticks.len().max(1) as f64;
-        let has_upward_names = figure.x.has_names() && x.label_width() + 10.0 > slot;
-        let tick_room = if has_upward_names { x.label_width().ceil() + 14.0 } else { 20.0 };
+        let x_labels = XLabels::new(&figure.x, &x, (left, right));
         let x_title = wrapped(&x.title(&figure.x), LABEL_SIZE, false, right - left + 40.0);
         let title_room = LABEL_LINE * x_title.len() as f64 + 4.0;
-        let axis_room = if figure.is_empty() { 0.0 } else { tick_room + title_room };
+        let axis_room = if figure.is_empty() { 0.0 } else { x_labels.height() + title_room };
         let legend = Legend::new(figure, inner);
         let legend_top = bottom + axis_room;
 
         let moments = MomentLabels::new(figure, &x, (left, right), width);
         let mut notes = Vec::new();
-        for note in moments.notes.iter().chain([&figure.full_note(), &figure.source]) {
+        let keys = x_labels.notes.iter().filter(|_| !figure.is_empty());
+        for note in keys.chain(&moments.notes).chain([&figure.full_note(), &figure.source]) {
             notes.extend(wrapped(note, NOTE_SIZE, false, inner));
         }
         let notes_y = legend_top + legend.height() + NOTE_LINE;
@@ -123,7 +122,7 @@ impl Layout {
             x_title,
             y_names,
             moments,
-            has_upward_names,
+            x_labels,
             legend,
             legend_top,
             notes,

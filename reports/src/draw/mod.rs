@@ -3,6 +3,7 @@
 //! ```text
 //! layout       the positions of the title, the chart, the legend and the notes
 //! coordinate   the ranges and ticks of the axes
+//! x_labels     the labels below the x axis
 //! chart        the mesh, the fault lanes and the horizontal reference lines
 //! moments      the vertical reference lines and their labels
 //! series       curves, bands and error bars
@@ -25,6 +26,7 @@ mod series;
 mod surface;
 mod svg;
 pub(crate) mod timeline;
+mod x_labels;
 
 use std::slice;
 

@@ -17,9 +17,11 @@ pub enum Scale {
     /// Linear from zero, or logarithmic if the values span two decades. A logarithmic axis shows
     /// zero below an axis break.
     Auto,
-    /// For a varied parameter. Like `Auto`, but a linear axis starts at the lowest value. Values
-    /// that grow by factors, such as 8, 16, 32 and 64, also make it logarithmic.
+    /// Linear, from the lowest value to the highest.
     Span,
+    /// With a tick at each of these values, such as those that a sweep has tried. It is logarithmic
+    /// if they span two decades or grow by factors, as 8, 16, 32 and 64 do, and else like `Span`.
+    Marked(Vec<f64>),
     /// Logarithmic.
     Logarithmic,
     /// Linear, from 0 to 1.
@@ -46,7 +48,12 @@ impl Axis {
     pub fn names(&self) -> &[String] {
         match &self.scale {
             Scale::Names(names) => names,
-            Scale::Linear | Scale::Auto | Scale::Span | Scale::Logarithmic | Scale::Share => &[],
+            Scale::Linear
+            | Scale::Auto
+            | Scale::Span
+            | Scale::Marked(_)
+            | Scale::Logarithmic
+            | Scale::Share => &[],
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::figure::{
 };
 use crate::results::{Group, Quantity};
 
-use super::context::{PlotContext, study_label};
+use super::context::{PlotContext, host_count, study_label};
 use super::measures::supports_quantile;
 use super::titles::sentences;
 use super::unit::{Unit, numbers};
@@ -35,7 +35,12 @@ impl ParameterAxis {
         if lower_ends.is_some() {
             title += ", lower end";
         }
-        let (axis, places, word, size) = match lower_ends.or_else(|| numbers(&values)) {
+        let host_counts = host_counts(context, path, &values);
+        if host_counts.is_some() {
+            title += ", number of hosts";
+        }
+        let numbers = lower_ends.or(host_counts).or_else(|| numbers(&values));
+        let (axis, places, word, size) = match numbers {
             Some((numbers, word)) => {
                 let is_long = word == "ms" && numbers.iter().any(|number| *number >= 2000.0);
                 let unit = if is_long {
@@ -44,7 +49,8 @@ impl ParameterAxis {
                     Unit { word, size: 1.0 }
                 };
                 let places: Vec<f64> = numbers.iter().map(|number| number / unit.size).collect();
-                (Axis::new(unit.label(&title), Scale::Span), places, Some(word), unit.size)
+                let axis = Axis::new(unit.label(&title), Scale::Marked(places.clone()));
+                (axis, places, Some(word), unit.size)
             }
             None => {
                 let label = |value| study_label(context.study, path, value);
@@ -86,6 +92,22 @@ fn lower_ends(
         ends.push(lower);
     }
     numbers(&ends).filter(|(ends, _)| ends.len() > 2 && distinct(ends).len() == ends.len())
+}
+
+/// Lists of hosts lie at their lengths, unless a study gives them labels.
+fn host_counts(
+    context: &PlotContext<'_>,
+    path: &str,
+    values: &[&Value],
+) -> Option<(Vec<f64>, &'static str)> {
+    let mut counts = Vec::new();
+    for value in values {
+        if study_label(context.study, path, value).is_some() {
+            return None;
+        }
+        counts.push(host_count(context.study, path, value)? as f64);
+    }
+    Some((counts, ""))
 }
 
 /// Plots a quantity against `path`, with one curve per combination of the other parameters.

@@ -1,7 +1,7 @@
 //! The labels, styles and captions shared by all plots of one scenario.
 
 use seedbed_scenarios::VecSet;
-use seedbed_scenarios::format::{PlotSpec, Study, VARIANT, VariedField};
+use seedbed_scenarios::format::{PlotSpec, Selector, Study, VARIANT, VariedField};
 use seedbed_scenarios::load::{Convergence, Criteria};
 use seedbed_scenarios::sweep::{Description, in_words};
 use seedbed_scenarios::util::text::pluralize;
@@ -204,6 +204,24 @@ pub(super) fn study_label(study: Option<&Study>, path: &str, value: &Value) -> O
     varied_field(study, path)?.label_of(value).cloned()
 }
 
+/// The length of a list of hosts, if it tells that list from the other values of its field. A label
+/// then gives the number instead of the names.
+pub(super) fn host_count(study: Option<&Study>, path: &str, value: &Value) -> Option<u64> {
+    // A role, a zone or `random:30%` may stand for any number of hosts.
+    let is_one_host = |item: &Value| {
+        let selector = item.as_str().and_then(|text| Selector::parse(text).ok());
+        matches!(selector, Some(Selector::Host(_) | Selector::Named { offset: 1.., .. }))
+    };
+    let length = |value: &Value| {
+        let items = value.as_array()?;
+        items.iter().all(is_one_host).then_some(items.len() as u64)
+    };
+    let values = &varied_field(study, path)?.values;
+    let lengths: VecSet<u64> = values.iter().map(length).collect::<Option<_>>()?;
+    let are_distinct = lengths.len() == values.len();
+    length(value).filter(|_| are_distinct && lengths.iter().any(|length| *length > 1))
+}
+
 /// The legend text of a parameter value: the study's label, or a default such as `hosts 3`.
 pub(super) fn value_name(
     study: Option<&Study>,
@@ -211,7 +229,11 @@ pub(super) fn value_name(
     path: &str,
     value: &Value,
 ) -> String {
-    let default = || format!("{} {}", field_title(study, names, path), in_words(value));
+    let words = match host_count(study, path, value) {
+        Some(count) => count_of(count, "host"),
+        None => in_words(value),
+    };
+    let default = || format!("{} {words}", field_title(study, names, path));
     study_label(study, path, value).unwrap_or_else(default)
 }
 
@@ -356,6 +378,26 @@ impl<'a> PlotContext<'a> {
     pub(super) fn measures(&self) -> Vec<Quantity> {
         let groups: Vec<&Group> = self.members.iter().map(|member| member.group).collect();
         measures::all_measures(self.sources, &groups)
+    }
+
+    /// The measures that the scenario names, in its order.
+    pub(super) fn named_measures(&self) -> Vec<Quantity> {
+        let mut named = Vec::new();
+        for Member { group, .. } in &self.members {
+            let (own, _) = self.sources[group.source].measures_of(&group.spread);
+            for quantity in own.iter().map(|measure| Quantity::parse(&measure.name)) {
+                if !named.contains(&quantity) {
+                    named.push(quantity);
+                }
+            }
+        }
+        named
+    }
+
+    /// Whether this is one of the costs that all protocols have.
+    pub(super) fn is_cost(&self, quantity: &Quantity) -> bool {
+        let (_, main) = self.first_source().measures_of(&self.members[0].group.spread);
+        main.iter().any(|measure| measure.is_cost() && measure.name == quantity.key())
     }
 
     pub(super) fn observations(&self, group: &'a Group, quantity: &Quantity) -> Observations<'a> {
