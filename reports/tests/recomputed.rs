@@ -321,7 +321,7 @@ fn every_table_can_be_computed_from_the_results() {
             check_distribution(figure, |group| {
                 (numbers_at(&groups[group], &pointer), groups[group].len())
             });
-        } else if name == "messages-by-kind" {
+        } else if name == "messages-by-kind" || name == "client-messages" {
             check_kinds(figure, &groups);
         } else if name.starts_with("hosts-reached-") {
             check_hosts(figure, &groups);

@@ -79,7 +79,7 @@ pub use record::run_record::RunRecord;
 pub use record::window::TraceWindow;
 pub use request::{InspectOptions, InspectTask, Interrupt, RunOptions, RunRequest, TraceLevel};
 pub use seedbed_interface::{CLIENTS_FINISHED, RoleKind, Status};
-pub use seedbed_sim::control::{HostNames, MessageFate, OutcomeKind};
+pub use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST, HostNames, MessageFate, OutcomeKind};
 pub use series::over_time::{OverTime, Reach};
 pub use series::timeline::Timeline;
 pub use series::{LatencyByBin, Series, SeriesOptions, bins_together};
