@@ -45,14 +45,14 @@ pub fn plot(folder: &OutputFolder, figure: &Figure) -> io::Result<PlotFiles> {
     Ok(PlotFiles { name, title, files, sentence })
 }
 
-/// Writes the figures that have values as the panels of one picture. [`plot`] writes their values.
+/// Writes figures as the panels of one picture, unless all are empty. [`plot`] writes their values.
 ///
 /// # Errors
 /// If a file cannot be written. The error includes its path.
 pub fn plot_panels(folder: &OutputFolder, name: &str, panels: &[Figure]) -> io::Result<PlotFiles> {
     let mut written = plot_panels_as_svg(folder, name, panels)?;
     if !written.files.is_empty() {
-        let png = draw::panels_to_png(&with_values(panels));
+        let png = draw::panels_to_png(panels);
         written.files.push(write(folder, name, "png", &png)?);
     }
     Ok(written)
@@ -68,18 +68,13 @@ pub fn plot_panels_as_svg(
     panels: &[Figure],
 ) -> io::Result<PlotFiles> {
     let title = "All plots of the study in one picture".to_owned();
-    let panels = with_values(panels);
-    if panels.is_empty() {
+    if panels.iter().all(Figure::is_empty) {
         remove_earlier(folder, name);
-        let sentence = Some("No plot has any values.".to_owned());
+        let sentence = Some("The measures are constant or have no values.".to_owned());
         return Ok(PlotFiles { name: name.to_owned(), title, files: Vec::new(), sentence });
     }
-    let files = vec![write(folder, name, "svg", draw::panels_to_svg(name, &panels).as_bytes())?];
+    let files = vec![write(folder, name, "svg", draw::panels_to_svg(name, panels).as_bytes())?];
     Ok(PlotFiles { name: name.to_owned(), title, files, sentence: None })
-}
-
-fn with_values(panels: &[Figure]) -> Vec<Figure> {
-    panels.iter().filter(|panel| !panel.is_empty()).cloned().collect()
 }
 
 /// Writes the timeline of one run into a folder.

@@ -1,5 +1,6 @@
 //! Tests of the plots and pages.
 
+mod asked;
 mod golden;
 mod history;
 mod legibility;

@@ -132,11 +132,11 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
     };
     let mut figures = Vec::new();
     if !first.is_empty() {
-        let title = "Convergence: when milestones are first reached";
+        let title = "Time until each milestone is first reached";
         figures.push(figure(CONVERGENCE, title, "time since start", &first, Quantity::Milestone));
     }
     if !after_heal.is_empty() {
-        let title = "Convergence after heal: when milestones hold again";
+        let title = "Time from the heal until each milestone holds again";
         let name = "convergence-after-heal";
         figures.push(figure(name, title, "time since heal", &after_heal, Quantity::AfterHeal));
     }

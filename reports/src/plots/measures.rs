@@ -182,24 +182,20 @@ pub(super) fn all_measures(sources: &[Source], groups: &[&Group]) -> Vec<Quantit
     all
 }
 
-/// The measures of the first screen. Of the costs that all protocols have, it needs only one.
+/// The measures of the first screen. A single point has all that the terminal prints. A comparison
+/// has those that the scenario names, and a few more, with only one of the costs.
 pub(super) fn headline(context: &PlotContext<'_>) -> Vec<Quantity> {
-    let (own, main) = context.first_source().measures_of(&context.members[0].group.spread);
-    let is_calm_at_heal = context.description().is_some_and(|facts| facts.is_calm_at_heal);
-    let mut has_cost = false;
     let mut measures = context.measures();
-    measures.retain(|quantity| {
-        let key = quantity.key();
-        let is_wanted = match main.iter().find(|measure| measure.name == key) {
-            Some(measure) if measure.is_cost() => !std::mem::replace(&mut has_cost, true),
-            Some(measure) if measure.follows_heal() => !is_calm_at_heal,
-            _ => true,
-        };
-        is_wanted || own.iter().any(|measure| measure.name == key)
-    });
-    if context.members.len() > 1 {
-        measures.truncate(HEADLINE_MEASURES.max(own.len()));
+    if context.members.len() == 1 {
+        return measures;
     }
+    let named = context.named_measures();
+    let first_cost = measures.iter().find(|quantity| context.is_cost(quantity)).cloned();
+    measures.retain(|quantity| {
+        let is_further_cost = context.is_cost(quantity) && first_cost.as_ref() != Some(quantity);
+        named.contains(quantity) || !is_further_cost
+    });
+    measures.truncate(HEADLINE_MEASURES.max(named.len()));
     measures
 }
 

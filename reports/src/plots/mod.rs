@@ -58,7 +58,7 @@ pub fn figures(results: &Results, wanted: &[String]) -> (Vec<Figure>, Vec<String
     (figures, hints)
 }
 
-/// The name and the panels of each study's picture. By default, that has the first two measures.
+/// The name and the panels of each study's picture.
 #[must_use]
 pub fn pictures(results: &Results, wanted: &[String]) -> Vec<(String, Vec<Figure>)> {
     let picture = |context: &PlotContext<'_>| {
@@ -66,11 +66,29 @@ pub fn pictures(results: &Results, wanted: &[String]) -> Vec<(String, Vec<Figure
         if !plots.measures.is_empty() {
             return Some((context.name(plots.picture.as_ref()?), study_figures(context).collect()));
         }
-        let mut panels = measure_figures(context, &measures::headline(context));
-        panels.truncate(2);
+        let panels = measure_figures(context, &pictured_measures(context));
         Some((context.name(plots.picture.as_deref().unwrap_or("plot")), panels))
     };
     plotted_contexts(results, wanted).iter().filter_map(picture).collect()
+}
+
+/// The measures that the scenario names. If it names none, the first main measure and the first
+/// cost that are not constant.
+fn pictured_measures(context: &PlotContext<'_>) -> Vec<Quantity> {
+    let named = context.named_measures();
+    if !named.is_empty() {
+        return named;
+    }
+    let mut measures = context.measures();
+    measures.retain(|quantity| !is_constant(context, quantity));
+    let first = measures.iter().find(|quantity| !context.is_cost(quantity));
+    let cost = measures.iter().find(|quantity| context.is_cost(quantity));
+    first.into_iter().chain(cost).cloned().collect()
+}
+
+/// Whether the plot of a measure would be empty, or a single flat line.
+fn is_constant(context: &PlotContext<'_>, quantity: &Quantity) -> bool {
+    measure_figure(context, quantity).without_flat_line().is_empty()
 }
 
 /// The table of each scenario of a study.
@@ -175,19 +193,23 @@ fn measure_figures(context: &PlotContext<'_>, measures: &[Quantity]) -> Vec<Figu
             None => study_figures(context).collect(),
         };
     }
-    let figure = |quantity| match context.main_field() {
+    measures.iter().map(|quantity| measure_figure(context, quantity)).collect()
+}
+
+fn measure_figure(context: &PlotContext<'_>, quantity: &Quantity) -> Figure {
+    match context.main_field() {
         Some(path) => against::against(context, quantity, path, None),
         None if context.members.len() > 1 => against::side_by_side(context, quantity),
         None => histogram::histogram(context, quantity),
-    };
-    measures.iter().map(figure).collect()
+    }
 }
 
 /// The figures of messages, operations and hosts.
 fn series_figures(context: &PlotContext<'_>) -> Vec<Figure> {
     let mut figures = over_time::all(context);
     if context.studied().is_empty() {
-        figures.extend(kinds::messages_by_kind(context));
+        figures.extend(kinds::between_hosts(context));
+        figures.extend(kinds::of_clients(context));
     }
     figures.extend(reached::all(context));
     figures.extend(latency::operation_latency(context));

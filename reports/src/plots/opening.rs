@@ -2,16 +2,17 @@
 
 use std::ptr;
 
+use seedbed_scenarios::VecMap;
 use seedbed_scenarios::sweep::Description;
 
 use super::context::{Member, PlotContext};
 use super::measures::{MeasureRow, ShownValue, headline};
 use super::table::{StudyTable, table};
-use super::{measure_figures, plotted_contexts, reached, scenario_figures, titles};
+use super::{is_constant, measure_figures, plotted_contexts, reached, scenario_figures, titles};
 use crate::figure::Figure;
 use crate::results::{ExampleRun, Group, Quantity, Results};
 
-/// The most plots before the fold of details.
+/// The most plots before the fold of details, unless a comparison names more measures.
 const FIGURES_MAX: usize = 4;
 
 /// The content of the page for one scenario.
@@ -21,7 +22,7 @@ pub(crate) struct Opening<'a> {
     pub headline: Option<String>,
     pub question: &'a str,
     pub description: Option<&'a Description>,
-    /// The first two stand above the tables, and the others below.
+    /// The first two stand above the table of a comparison, and the others below.
     pub figures: Vec<Figure>,
     /// One row for each point, if there are several.
     pub table: Option<StudyTable>,
@@ -46,7 +47,29 @@ pub struct ShownRun<'a> {
 
 /// The opening of each scenario that `wanted` selects. Empty if there are too many scenarios.
 pub(crate) fn openings<'a>(results: &'a Results, wanted: &[String]) -> Vec<Opening<'a>> {
-    plotted_contexts(results, wanted).iter().map(opening).collect()
+    let mut openings: Vec<Opening<'a>> =
+        plotted_contexts(results, wanted).iter().map(opening).collect();
+    make_titles_unique(&mut openings);
+    openings
+}
+
+/// Puts the scenario before each title if there are several, and numbers any title that still
+/// repeats, as those that a study chooses may.
+fn make_titles_unique(openings: &mut [Opening<'_>]) {
+    let has_several = openings.len() > 1;
+    let mut counts: VecMap<String, u32> = VecMap::new();
+    for opening in openings {
+        for figure in opening.figures.iter_mut().chain(&mut opening.details) {
+            if has_several {
+                figure.title = format!("{}: {}", opening.name, figure.title);
+            }
+            let count = counts.entry(figure.title.clone()).or_default();
+            *count += 1;
+            if *count > 1 {
+                figure.title += &format!(" ({count})");
+            }
+        }
+    }
 }
 
 /// The runs of all openings.
@@ -56,9 +79,24 @@ pub(crate) fn shown_runs(results: &Results) -> Vec<ShownRun<'_>> {
 
 fn opening_measures(context: &PlotContext<'_>) -> Vec<Quantity> {
     match context.studied() {
+        [] if context.members.len() > 1 => compared_measures(context),
         [] => headline(context),
         specs => specs.iter().map(|spec| Quantity::parse(&spec.name)).collect(),
     }
+}
+
+/// The measures that the scenario names, and the main ones that are not constant. If that leaves
+/// none, flat lines are the answer.
+fn compared_measures(context: &PlotContext<'_>) -> Vec<Quantity> {
+    let named = context.named_measures();
+    let mut measures = headline(context);
+    measures.retain(|quantity| named.contains(quantity) || !is_constant(context, quantity));
+    // Only the first few get a plot at the top, and a cost should be among them.
+    let spare = named.len().max(1);
+    if let Some(others) = measures.get_mut(spare..) {
+        others.sort_by_key(|quantity| !context.is_cost(quantity));
+    }
+    if measures.is_empty() { headline(context) } else { measures }
 }
 
 fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
@@ -66,13 +104,16 @@ fn opening<'a>(context: &PlotContext<'a>) -> Opening<'a> {
     let is_comparison = context.members.len() > 1 || !context.studied().is_empty();
     let mut figures = measure_figures(context, &measures);
     let mut details = scenario_figures(context);
-    let spread = reached::convergence(context).filter(|figure| !figure.is_empty());
-    if !is_comparison {
-        figures = story(context, figures, spread, &details);
-    } else if let Some(spread) = spread.filter(|_| context.studied().is_empty()) {
-        figures.insert(figures.len().min(2), spread);
+    let mut spread = reached::convergence(context);
+    spread.retain(|figure| !figure.is_empty());
+    if is_comparison && context.studied().is_empty() {
+        figures = comparison(context, figures, spread);
+    } else {
+        if !is_comparison {
+            figures = story(context, figures, spread, &details);
+        }
+        figures.truncate(FIGURES_MAX);
     }
-    figures.truncate(FIGURES_MAX);
     details.retain(|figure| !figures.contains(figure));
     let group = context.members[0].group;
     let row = |quantity| MeasureRow::new(context.first_source(), group, quantity);
@@ -96,22 +137,37 @@ fn question_about(context: &PlotContext<'_>, measure: &Quantity) -> Option<Strin
         .then(|| format!("{name}: how does {measure} depend on {}?", fields.join(" and ")))
 }
 
+/// The plots of several points. The `measures` begin with those that the scenario names, and all of
+/// these stay.
+fn comparison(
+    context: &PlotContext<'_>,
+    mut measures: Vec<Figure>,
+    spread: Vec<Figure>,
+) -> Vec<Figure> {
+    let rest = measures.split_off(context.named_measures().len().max(2).min(measures.len()));
+    let room = FIGURES_MAX.saturating_sub(measures.len());
+    measures.extend(spread.into_iter().chain(rest).take(room));
+    measures
+}
+
 /// The plots of a single point. Those over time stand in the left column.
 fn story(
     context: &PlotContext<'_>,
     mut histograms: Vec<Figure>,
-    spread: Option<Figure>,
+    mut spread: Vec<Figure>,
     all: &[Figure],
 ) -> Vec<Figure> {
     let find = |name: &str| {
         all.iter().find(|figure| figure.name == context.name(name) && !figure.is_empty())
     };
-    let progress = spread.as_ref().or(find("flows-over-time")).or(find("operations-over-time"));
+    if spread.is_empty() {
+        spread.extend(find("flows-over-time").or(find("operations-over-time")).cloned());
+    }
     let messages = find("messages-over-time").or(find("messages-by-kind"));
     histograms.retain(|figure| !figure.is_empty());
     let mut histograms = histograms.into_iter();
-    let first = [messages.cloned(), histograms.next(), progress.cloned()];
-    first.into_iter().flatten().chain(histograms).collect()
+    let first = [messages.cloned(), histograms.next()];
+    first.into_iter().flatten().chain(spread).chain(histograms).collect()
 }
 
 /// The runs of the first measure that has any.

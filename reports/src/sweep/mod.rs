@@ -1,6 +1,6 @@
 //! The page of a sweep. It has no script.
 //!
-//! It opens with the verdict, the failures, and at most four plots. A fold has all other details.
+//! It opens with the verdict, the failures, the measures and a few plots. A fold has the rest.
 
 mod assertions;
 mod coverage;

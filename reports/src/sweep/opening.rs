@@ -25,9 +25,9 @@ pub(super) fn answer(opening: &Opening<'_>, find_run: FindRun<'_>) -> Html {
     let (upper, lower) = opening.figures.split_at(opening.figures.len().min(2));
     html! {
         div.columns {
+            (measure_table(&opening.measures))
             @for figure in upper { (picture(figure)) }
             @if let Some(table) = &opening.table { (study_table(table)) }
-            (measure_table(&opening.measures))
             @for figure in lower { (picture(figure)) }
             (single_runs(&opening.runs, find_run))
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::sentences;
-use crate::format::{FaultSpec, Path, Scenario, VariedField};
+use crate::format::{Path, VariedField};
 use crate::load::Unit;
 use crate::util::text::abridge;
 
@@ -23,8 +23,6 @@ pub struct Description {
     pub sentences: Vec<String>,
     /// The key and the text of each main field that has its default.
     pub defaults: Vec<(String, String)>,
-    /// Whether each fault ends before the heal.
-    pub is_calm_at_heal: bool,
     /// The values of `network.overhead` in bytes, without repetitions.
     pub overheads: BTreeSet<u64>,
 }
@@ -48,7 +46,6 @@ impl Description {
         let mut description = Description {
             about: scenario.about.clone(),
             sentences: sentences::describe(units),
-            is_calm_at_heal: units.iter().all(|unit| is_calm_at_heal(&unit.scenario)),
             overheads: units.iter().map(overhead).collect(),
             ..Description::default()
         };
@@ -60,15 +57,6 @@ impl Description {
         }
         description
     }
-}
-
-fn is_calm_at_heal(scenario: &Scenario) -> bool {
-    let Some(heal_at) = scenario.end.as_ref().and_then(|end| end.heal_at) else { return false };
-    let ends_early = |fault: &FaultSpec| match fault.common().and_then(|common| common.at) {
-        Some(at) => fault.duration().is_some_and(|lasts| at.0.saturating_add(lasts.0) < heal_at.0),
-        None => false,
-    };
-    scenario.template.is_none() && scenario.all_faults().iter().all(|(_, fault)| ends_early(fault))
 }
 
 /// A value without the punctuation of JSON: `crash (at 1s, select leader)`.

@@ -24,13 +24,6 @@ impl MainMeasure {
         COSTS.contains(&self.name.as_str())
     }
 
-    /// Whether this measure counts from the heal, if the run has one. It then says little unless
-    /// the heal ends a fault.
-    #[must_use]
-    pub fn follows_heal(&self) -> bool {
-        self.name == TIME_TO_CONVERGE
-    }
-
     /// The measures that a protocol names, then its convergence time, and then the costs.
     /// Panics if the protocol names a measure that does not exist.
     pub fn all_of(protocol: &dyn AnyProtocol) -> Vec<MainMeasure> {

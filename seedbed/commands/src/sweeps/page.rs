@@ -68,7 +68,9 @@ fn draw_study(console: &Console, out: &OutputFolder, results: &Results) {
     for (name, panels) in plots::pictures(results, &[]) {
         match plot_panels_as_svg(out, &name, &panels) {
             Ok(written) if written.files.is_empty() => {
-                console.print_stderr("warning: no picture, because no plot has any values\n");
+                console.print_stderr(
+                    "warning: no picture, because the measures are constant or have no values\n",
+                );
             }
             Ok(_) => {
                 let file = shell_path(&out.join(format!("{name}.svg")));

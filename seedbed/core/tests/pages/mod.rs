@@ -1,5 +1,6 @@
 //! The page of a sweep, and the ways from it to single runs.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use super::{folder_with, opening, read, run};
@@ -7,6 +8,26 @@ use super::{folder_with, opening, read, run};
 /// The parts of a page that stand between `start` and `end`.
 fn between<'a>(page: &'a str, start: &str, end: &str) -> Vec<&'a str> {
     page.split(start).skip(1).filter_map(|rest| rest.split(end).next()).collect()
+}
+
+#[test]
+fn the_first_page_starts_with_the_measures_of_the_terminal_and_repeats_no_title() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = run(folder.path(), "sweep raft/quickstart --seeds 5 --out out", 0);
+    let page = read(folder.path(), "out/index.html").replace("<wbr>", "");
+    let (top, _) = page.split_once("<figure").unwrap();
+    let names = between(top, "<td><b>", "</b>");
+    assert!(names.contains(&"messages") && names.contains(&"time_to_converge"), "{names:?}");
+    assert!(names.iter().all(|name| text.contains(&format!("  {name} "))), "{names:?}\n{text}");
+    let printed = between(&text, "  messages ", "\n")[0].split_whitespace().next().unwrap();
+    let kinds = between(&page, "<h2>Messages between hosts, by kind", "</figure>")[0];
+    assert!(kinds.contains(&format!(">\n{printed}\n<")) && !kinds.contains("client-"), "{kinds}");
+
+    let titles = between(&page, "<figure class=\"card\"><h2>", "</h2>");
+    assert!(titles.len() > 8, "{titles:?}");
+    assert_eq!(BTreeSet::from_iter(&titles).len(), titles.len(), "{titles:?}");
+    // The page numbers a repeated title, but our own should not need that.
+    assert!(!titles.iter().any(|title| title.ends_with(" (2)")), "{titles:?}");
 }
 
 #[test]
