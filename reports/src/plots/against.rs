@@ -11,7 +11,8 @@ use crate::figure::{
 };
 use crate::results::{Group, Quantity};
 
-use super::context::{PlotContext, study_label};
+use super::measures::Observations;
+use super::context::{PlotContext, host_count, study_label};
 use super::measures::supports_quantile;
 use super::titles::sentences;
 use super::unit::{Unit, numbers};
@@ -35,7 +36,12 @@ impl ParameterAxis {
         if lower_ends.is_some() {
             title += ", lower end";
         }
-        let (axis, places, word, size) = match lower_ends.or_else(|| numbers(&values)) {
+        let host_counts = host_counts(context, path, &values);
+        if host_counts.is_some() {
+            title += ", number of hosts";
+        }
+        let numbers = lower_ends.or(host_counts).or_else(|| numbers(&values));
+        let (axis, places, word, size) = match numbers {
             Some((numbers, word)) => {
                 let is_long = word == "ms" && numbers.iter().any(|number| *number >= 2000.0);
                 let unit = if is_long {
@@ -44,7 +50,8 @@ impl ParameterAxis {
                     Unit { word, size: 1.0 }
                 };
                 let places: Vec<f64> = numbers.iter().map(|number| number / unit.size).collect();
-                (Axis::new(unit.label(&title), Scale::Span), places, Some(word), unit.size)
+                let axis = Axis::new(unit.label(&title), Scale::Marked(places.clone()));
+                (axis, places, Some(word), unit.size)
             }
             None => {
                 let label = |value| study_label(context.study, path, value);
@@ -86,6 +93,22 @@ fn lower_ends(
         ends.push(lower);
     }
     numbers(&ends).filter(|(ends, _)| ends.len() > 2 && distinct(ends).len() == ends.len())
+}
+
+/// Lists of hosts lie at their lengths, unless a study gives them labels.
+fn host_counts(
+    context: &PlotContext<'_>,
+    path: &str,
+    values: &[&Value],
+) -> Option<(Vec<f64>, &'static str)> {
+    let mut counts = Vec::new();
+    for value in values {
+        if study_label(context.study, path, value).is_some() {
+            return None;
+        }
+        counts.push(host_count(context.study, path, value)? as f64);
+    }
+    Some((counts, ""))
 }
 
 /// Plots a quantity against `path`, with one curve per combination of the other parameters.
@@ -169,7 +192,7 @@ pub(super) fn side_by_side(context: &PlotContext<'_>, quantity: &Quantity) -> Fi
         match median_of(context, member.group, quantity, x, unit) {
             Some(point) => points.push(point),
             None => {
-                let label = context.observations(member.group, quantity).absence().to_owned();
+                let label = Observations::of(member.group, quantity).absence().to_owned();
                 figure.moments.push(Moment { x, label });
             }
         }
@@ -194,7 +217,7 @@ fn unit_of(context: &PlotContext<'_>, quantity: &Quantity) -> Unit {
 
 fn note(context: &PlotContext<'_>, quantity: &Quantity, statistic: PlotStatistic) -> String {
     let members = context.members.iter();
-    let most = members.map(|member| context.observations(member.group, quantity).total).max();
+    let most = members.map(|member| Observations::of(member.group, quantity).total).max();
     let spread = match statistic {
         PlotStatistic::Mean => "Mean, with 3 standard errors.",
         PlotStatistic::Median => median_and_spread(most.unwrap_or(0)),
@@ -260,7 +283,7 @@ fn median_of(
     x: f64,
     unit: Unit,
 ) -> Option<Point> {
-    let observed = context.observations(group, quantity);
+    let observed = Observations::of(group, quantity);
     let number = |thousandths: u64| observed.quantile(thousandths);
     let y = number(500)? / unit.size;
     // If more than a tenth of the runs have no value, the band has no upper end.
@@ -291,7 +314,7 @@ fn missing_points(
 ) -> Vec<Moment> {
     let mut moments = Vec::new();
     for member in &context.members {
-        let observed = context.observations(member.group, quantity);
+        let observed = Observations::of(member.group, quantity);
         let is_missing = match statistic {
             PlotStatistic::Median => observed.quantile(500).is_none(),
             PlotStatistic::Mean => observed.sample.is_none(),

@@ -7,6 +7,7 @@ use seedbed_scenarios::util::sample::Sample;
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::Quantity;
 
+use super::measures::Observations;
 use super::context::PlotContext;
 use super::measures::supports_quantile;
 use super::titles::sentences;
@@ -42,7 +43,7 @@ pub(super) fn distribution(
             name: member.label.clone(),
             style: member.style,
             sample: member.group.sample(quantity).unwrap_or(&never),
-            runs: context.observations(member.group, quantity).total,
+            runs: Observations::of(member.group, quantity).total,
         })
         .collect();
     let unit = titles::unit(quantity, highest(&sampled));
@@ -132,11 +133,11 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
     };
     let mut figures = Vec::new();
     if !first.is_empty() {
-        let title = "Convergence: when milestones are first reached";
+        let title = "Time until each milestone is first reached";
         figures.push(figure(CONVERGENCE, title, "time since start", &first, Quantity::Milestone));
     }
     if !after_heal.is_empty() {
-        let title = "Convergence after heal: when milestones hold again";
+        let title = "Time from the heal until each milestone holds again";
         let name = "convergence-after-heal";
         figures.push(figure(name, title, "time since heal", &after_heal, Quantity::AfterHeal));
     }

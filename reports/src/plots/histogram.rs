@@ -2,6 +2,7 @@
 
 use seedbed_scenarios::util::sample::Sample;
 
+use super::measures::Observations;
 use super::context::PlotContext;
 use super::measures::MeasureRow;
 use super::titles;
@@ -14,7 +15,7 @@ const BINS_MAX: f64 = 40.0;
 /// The histogram of the first group.
 pub(super) fn histogram(context: &PlotContext<'_>, quantity: &Quantity) -> Figure {
     let (group, key) = (context.members[0].group, quantity.key());
-    let observed = context.observations(group, quantity);
+    let observed = Observations::of(group, quantity);
     let lowest = observed.quantile(0).unwrap_or(0.0);
     let highest = observed.sample.and_then(|sample| sample.at_rank(sample.count())).unwrap_or(0.0);
     let unit = titles::unit(quantity, highest);

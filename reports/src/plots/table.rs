@@ -7,6 +7,7 @@ use seedbed_scenarios::run::Warning;
 use seedbed_scenarios::sweep::in_words;
 use seedbed_scenarios::util::histogram::ERROR_MAX;
 
+use super::measures::Observations;
 use super::context::{Member, PlotContext, count_of, study_label};
 use super::measures::headline;
 use super::unit::format_range;
@@ -153,7 +154,7 @@ fn caption(specs: &[PlotSpec], members: &[&Member<'_>]) -> String {
 }
 
 fn cell(context: &PlotContext<'_>, group: &Group, spec: &PlotSpec) -> String {
-    let observed = context.observations(group, &Quantity::parse(&spec.name));
+    let observed = Observations::of(group, &Quantity::parse(&spec.name));
     let text = observed.sample.and_then(|sample| {
         if !spec.levels.is_empty() {
             return spec.levels.get(sample.at_rank(1)? as usize).cloned();

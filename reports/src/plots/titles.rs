@@ -4,6 +4,7 @@ use seedbed_scenarios::format::measure_name;
 
 use crate::results::Quantity;
 
+use super::measures::Observations;
 use super::context::PlotContext;
 use super::unit::Unit;
 
@@ -36,7 +37,7 @@ pub(super) fn sentences(all: impl IntoIterator<Item = String>) -> String {
 
 /// The sentence in place of a plot without any point.
 pub(super) fn if_empty(context: &PlotContext<'_>, quantity: &Quantity) -> String {
-    let mut all = context.members.iter().map(|member| context.observations(member.group, quantity));
+    let mut all = context.members.iter().map(|member| Observations::of(member.group, quantity));
     if all.clone().any(|observed| observed.has_happened()) {
         "This did not finish in most cases.".to_owned()
     } else if let Some(reason) = all.find_map(|observed| observed.reason) {

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::failure::{Build, Failure};
 use crate::format::{
     ErrorReport, Errors, FileKind, LoadedScenario, Path as ScenarioPath, ScenarioFile, Setting,
-    VARIANT, convergence_warning, input_warnings, load_document, nearest_path,
+    VARIANT, input_warnings, load_document, nearest_path,
 };
 use crate::harness::consent::describe_program_inputs;
 use crate::harness::files::expect_kind;
@@ -281,7 +281,7 @@ pub fn describe_warnings(loaded: &LoadedScenario) -> String {
     for note in loaded.document.migration_notes() {
         text += &format!("note: {note}\n");
     }
-    for warning in input_warnings(loaded).into_iter().chain(convergence_warning(loaded)) {
+    for warning in input_warnings(loaded) {
         text += &format!("warning: {warning}\n");
     }
     if let Some(label) = loaded.document.variant() {

@@ -8,6 +8,8 @@ mod consensus;
 mod contract;
 mod crash_points;
 mod declarations;
+mod default_clients;
+mod definitions;
 mod disks;
 mod ends;
 mod evidence;

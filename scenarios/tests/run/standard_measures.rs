@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
-use seedbed_scenarios::format::{Errors, LoadedScenario, convergence_warning, load_text};
+use seedbed_scenarios::format::{Errors, LoadedScenario, load_text};
 use seedbed_scenarios::run::{RunOptions, RunRecord, Verdict, Warning};
 use serde_json::{Value, json};
 
 const MILLISECOND: f64 = 1e6;
 
-fn load(scenario: &Value) -> Result<LoadedScenario, Errors> {
+pub(super) fn load(scenario: &Value) -> Result<LoadedScenario, Errors> {
     load_text(Path::new("a.json"), &scenario.to_string(), &[], &crate::RUNNER.catalog)
 }
 
@@ -17,20 +17,20 @@ fn help_of(errors: &Errors) -> String {
     errors.reports().remove(0).help.expect("a help")
 }
 
-fn try_run(scenario: Value) -> RunRecord {
+pub(super) fn try_run(scenario: Value) -> RunRecord {
     let loaded = load(&scenario).unwrap_or_else(|errors| panic!("{errors}"));
     let plan = crate::RUNNER.registry.plans(&loaded.scenario).expect("a plan").remove(0);
     plan.run(0, &RunOptions::default()).record
 }
 
-fn run(scenario: Value) -> RunRecord {
+pub(super) fn run(scenario: Value) -> RunRecord {
     let record = try_run(scenario);
     assert_eq!(record.verdict, Verdict::Pass, "{:?}", record.message);
     record
 }
 
 /// The value of one measure in a scenario.
-fn measure(key: &str, mut scenario: Value) -> f64 {
+pub(super) fn measure(key: &str, mut scenario: Value) -> f64 {
     scenario["measures"] = json!([key]);
     run(scenario).measures[key]
 }
@@ -157,22 +157,6 @@ fn the_cost_of_a_rumor_includes_its_useless_contacts() {
 }
 
 #[test]
-fn clients_that_retry_survive_loss_and_the_others_get_a_warning() {
-    let with = |options: Value| {
-        run(json!({
-            "protocol": "raft", "network": { "loss": "10%" }, "workloads": [{ "log": options }],
-            "measures": ["availability"],
-        }))
-    };
-    let retrying = with(json!({ "clients": 10, "rate": "10/s", "retries": true }));
-    assert!(retrying.measures["availability"] > 0.95 && retrying.warnings.is_empty());
-    let others = with(json!({ "clients": 10, "rate": "10/s" }));
-    assert!(others.measures["availability"] < 0.9);
-    assert!(others.warnings[&Warning::NoRetries].contains(r#"add "retries": true"#));
-    assert!(with(json!({ "clients": 10, "rate": "10/s", "retries": false })).warnings.is_empty());
-}
-
-#[test]
 fn retries_do_not_inflate_the_latency_of_a_slow_network() {
     // An append takes 180 ms, which is longer than the least patience of a client.
     let scenario = json!({ "protocol": "raft", "network": { "latency": "45ms" } });
@@ -245,9 +229,62 @@ fn an_error_about_a_measure_says_what_to_write() {
 }
 
 #[test]
-fn convergence_after_a_heal_without_faults_gets_a_warning() {
-    let mut scenario = json!({ "protocol": "gossip", "measures": ["time_to_converge"] });
-    assert!(convergence_warning(&load(&scenario).unwrap()).is_some());
-    scenario["faults"] = json!([{ "partition": { "at": "1s", "halves": true } }]);
-    assert!(convergence_warning(&load(&scenario).unwrap()).is_none());
+fn convergence_counts_from_the_end_of_the_last_fault_while_the_load_goes_on() {
+    let time = |outage: &str, heal_at: &str| {
+        let scenario = json!({
+            "protocol": "raft", "network": { "latency": "5ms" }, "end": { "heal_at": heal_at },
+            "workloads": [{ "log": { "clients": 10, "rate": "100/s" } }],
+            "faults": [{ "crash": { "at": "1s", "select": "follower", "for": outage } }],
+        });
+        measure("time_to_converge_ns", scenario) / MILLISECOND
+    };
+    assert_eq!(time("1s", "3s"), time("1s", "8s"));
+    assert!(time("20s", "22s") > 2.0 * time("1s", "3s"));
+}
+
+#[test]
+fn many_short_failovers_do_not_bury_a_long_one() {
+    let record = run(json!({
+        "protocol": "raft", "nodes": 3, "end": { "heal_at": "15s" },
+        "faults": [
+            { "pause": { "every": { "period": "2s", "until": "7s" }, "select": "leader", "for": "1s" } },
+            { "crash": { "at": "9s", "select": "all", "for": "4s" } },
+        ],
+    }));
+    assert!(record.measures["leader_changes"] >= 4.0);
+    let [Some(only)] = record.values("failover_time_ns")[..] else { panic!("{record:?}") };
+    assert!(only > 4_000.0 * MILLISECOND);
+}
+
+#[test]
+fn a_stall_in_the_final_reads_leaves_the_figures_of_the_load_alone() {
+    let record = try_run(json!({
+        "protocol": "raft", "measures": ["availability"],
+        "network": { "links": [{ "from": "n5", "to": "all", "loss": "100%" }] },
+    }));
+    assert!(record.verdict == Verdict::Unknown && record.made_no_progress);
+    assert_eq!((record.measures["availability"], record.measures["leader_changes"]), (1.0, 0.0));
+    assert!(record.measures["messages_per_operation"] < 40.0, "{:?}", record.measures);
+}
+
+#[test]
+fn the_measures_of_the_hosts_survive_when_the_clients_fail() {
+    let record = try_run(json!({
+        "protocol": "raft", "network": { "latency": "20ms" }, "end": { "heal_at": "3s" },
+        "workloads": [{ "log": { "rate": "10/s", "timeout": "30ms" } }],
+        "measures": ["elections", "latency_p50", "availability"],
+    }));
+    assert_eq!((record.measures["elections"], record.measures["availability"]), (1.0, 0.0));
+    assert_eq!(record.absent["latency_p50_ns"], "no operation succeeded");
+}
+
+#[test]
+fn a_cluster_with_nothing_to_agree_on_has_no_convergence_time() {
+    let record = run(json!({
+        "protocol": "raft", "params": { "noop": false }, "workloads": [],
+        "measures": ["time_to_converge", "failover_time"],
+    }));
+    assert!(record.unfinished.is_empty(), "{:?}", record.unfinished);
+    assert!(record.absent["time_to_converge_ns"].contains("no client wrote"));
+    assert_eq!(record.absent["failover_time_ns"], "no leader was lost");
 }

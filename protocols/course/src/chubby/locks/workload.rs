@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use seedbed_common::units::{Nanos, Probability};
 use seedbed_common::{Content, WorkloadKind, WorkloadPlan, client_config, options};
-use seedbed_sim::{ClientView, Next, Outcome, Rng, Target, Workload};
+use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Target, Workload};
 
 use super::{Locks, LocksOp, LocksRet};
 
@@ -45,6 +45,9 @@ options! {
         /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..2min")]
         timeout: Nanos = Nanos::from_secs(5),
+        /// Whether a client tries again if its host stays silent, as a real client would. The
+        /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
+        retries: bool = true,
     }
 }
 
@@ -52,6 +55,7 @@ pub(super) fn locks() -> WorkloadKind<Locks> {
     let about = "clients lock a file and write to the guarded store, or use cached files";
     WorkloadKind::new("locks", about, |options: LockLoad| {
         let config = client_config(options.clients, None, options.timeout);
+        let config = ClientConfig { retries: options.retries, ..config };
         Ok(WorkloadPlan::new(options.clients, config, move |_| {
             Box::new(LockClient { options: options.clone(), planned: None, operations: 0 })
         }))
@@ -74,10 +78,8 @@ impl Workload<Locks> for LockClient {
         last: Option<(&LocksOp, &Outcome<LocksRet>)>,
         rng: &mut Rng,
     ) -> Next<LocksOp> {
-        // The client's session is on one host, so all its operations go there.
         if let Some(op) = self.planned.take() {
-            let host = client.members[client.number as usize % client.members.len()];
-            return Next::Invoke(op, Target::Host(host));
+            return Next::Invoke(op, own_host(client));
         }
 
         self.operations += 1;
@@ -88,6 +90,29 @@ impl Workload<Locks> for LockClient {
         };
         Next::Wait(rng.duration(Duration::ZERO, longest_pause))
     }
+
+    /// The repetition of a write has a new content, because each must be unique.
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        (last, _): (&LocksOp, &Outcome<LocksRet>),
+        _: &mut Rng,
+    ) -> Option<(LocksOp, Target)> {
+        self.operations += 1;
+        let mut op = last.clone();
+        if let LocksOp::Write(_, content)
+        | LocksOp::WriteEphemeral(_, content)
+        | LocksOp::Swap(_, _, content) = &mut op
+        {
+            *content = self.unique_content(client);
+        }
+        Some((op, own_host(client)))
+    }
+}
+
+/// The client's session is on one host, so all its operations go there.
+fn own_host(client: &ClientView<'_>) -> Target {
+    Target::Host(client.members[client.number as usize % client.members.len()])
 }
 
 impl LockClient {

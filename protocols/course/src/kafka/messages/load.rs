@@ -5,7 +5,7 @@ use seedbed_common::units::{Nanos, Probability, Rate, Size};
 use seedbed_common::{
     ClientState, OperationMix, WorkloadKind, WorkloadPlan, client_config, options, workload_options,
 };
-use seedbed_sim::{ClientView, Next, Outcome, Rng, Target, VecMap, Workload};
+use seedbed_sim::{ClientConfig, ClientView, Next, Outcome, Rng, Target, VecMap, Workload};
 
 use super::{Messages, MessagesOp, MessagesRet, Offset, ProducerRecord};
 
@@ -20,6 +20,9 @@ options! {
         /// The client timeout for one operation.
         #[range("1ns..1000h", usual = "50ms..10min")]
         timeout: Nanos = Nanos::from_secs(2),
+        /// Whether a client tries again if its host stays silent, as a real client would. The
+        /// operation may then happen twice. Otherwise a lost request costs a whole timeout.
+        retries: bool = true,
         /// Each client stops after this many operations.
         #[range("1..1000000000", usual = "1..1000000")]
         operations: Option<u64> = None,
@@ -61,6 +64,7 @@ type Positions = VecMap<u32, Offset>;
 pub(super) fn workloads() -> Vec<WorkloadKind<Messages>> {
     let produce = |options: ProduceOptions| {
         let config = client_config(options.clients, options.rate, options.timeout);
+        let config = ClientConfig { retries: options.retries, ..config };
         Ok(WorkloadPlan::new(options.clients, config, move |_| {
             Box::new(ProduceClient { options: options.clone(), sent: 0 })
         }))
@@ -117,10 +121,27 @@ impl Workload<Messages> for ProduceClient {
         _: Option<(&MessagesOp, &Outcome<MessagesRet>)>,
         rng: &mut Rng,
     ) -> Next<MessagesOp> {
-        let options = &self.options;
-        if options.operations.is_some_and(|limit| self.sent >= limit * u64::from(options.length)) {
+        let ProduceOptions { operations, length, .. } = self.options;
+        if operations.is_some_and(|limit| self.sent >= limit * u64::from(length)) {
             return Next::Done;
         }
+        Next::Invoke(self.new_operation(client, rng), Target::Leader)
+    }
+
+    /// The repetition has new values, because each must be unique.
+    fn repeat(
+        &mut self,
+        client: &ClientView<'_>,
+        _: (&MessagesOp, &Outcome<MessagesRet>),
+        rng: &mut Rng,
+    ) -> Option<(MessagesOp, Target)> {
+        Some((self.new_operation(client, rng), Target::Leader))
+    }
+}
+
+impl ProduceClient {
+    fn new_operation(&mut self, client: &ClientView<'_>, rng: &mut Rng) -> MessagesOp {
+        let options = &self.options;
         let mut records = Vec::with_capacity(options.length as usize);
         for _ in 0..options.length {
             self.sent += 1;
@@ -131,13 +152,12 @@ impl Workload<Messages> for ProduceClient {
                 size: options.size.0 as u32,
             });
         }
-        let op = if !rng.chance(options.transactions) {
+        if !rng.chance(options.transactions) {
             MessagesOp::Send(records)
         } else if rng.chance(options.aborts) {
             MessagesOp::Abort(records)
         } else {
             MessagesOp::Transact(records)
-        };
-        Next::Invoke(op, Target::Leader)
+        }
     }
 }
