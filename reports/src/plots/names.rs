@@ -1,6 +1,7 @@
 //! Names the paths of varied fields: briefly for files, and in words for people.
 
 use seedbed_scenarios::VecMap;
+use seedbed_scenarios::format::migrate;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
@@ -31,11 +32,12 @@ impl Names {
 
 /// `faults[0].partition.for` becomes `partition duration`.
 fn words_of(path: &str) -> String {
+    let path = migrate::current_path(path);
     let keys: Vec<&str> = path.split('.').map(|key| key.split('[').next().unwrap_or(key)).collect();
     let words = match keys[..] {
         ["nodes"] => "hosts".to_owned(),
         ["nodes", role] => format!("{role} hosts"),
-        ["faults", "slow", "factor"] => "relative speed of the slow hosts".to_owned(),
+        ["faults", "slow", "speed"] => "relative speed of the slow hosts".to_owned(),
         ["faults", "slow", "select"] => "slow hosts".to_owned(),
         ["faults", kind, "at"] => format!("time of the {kind}"),
         ["faults", kind, "for"] => format!("{kind} duration"),

@@ -168,7 +168,22 @@ fn intended_key(kind: &DecodeErrorKind, path: &Path, value: &Value) -> Option<&'
         return None;
     };
     let object = path.parent().find(value)?;
-    nearest(key, valid.iter().copied().filter(|name| object.get(name).is_none()))
+    meant_key(key, &Vec::from_iter(valid.iter().copied().filter(|name| object.get(name).is_none())))
+}
+
+/// The words that people try for the hosts of a fault.
+const WORDS_FOR_HOSTS: &[&str] =
+    &["select", "host", "hosts", "node", "nodes", "on", "target", "targets", "to"];
+
+/// The keys of faults for which people try other words. The first that an object allows counts.
+const OTHER_WORDS: [(&str, &[&str]); 3] =
+    [("select", WORDS_FOR_HOSTS), ("isolate", WORDS_FOR_HOSTS), ("for", &["duration", "lasts"])];
+
+/// The key among `absent` that an unknown word stands for. Its sense counts before its spelling.
+fn meant_key<'a>(word: &str, absent: &[&'a str]) -> Option<&'a str> {
+    let by_sense =
+        OTHER_WORDS.iter().find(|(key, words)| words.contains(&word) && absent.contains(key));
+    by_sense.map(|(key, _)| *key).or_else(|| nearest(word, absent.iter().copied()))
 }
 
 /// A copy of an invalid value, and the repairs that it has had.
@@ -305,15 +320,14 @@ fn describe_unknown_key(
     // These fields belong inside `every`, but users of other tools often put them next to it.
     let of_every = ["from", "until", "times", "period"].contains(&word) && valid.contains(&"every");
     if of_every {
-        let help =
-            format!("write it inside `every`: {{\"every\": {{\"period\": .., \"{word}\": ..}}}}");
+        let others = if word == "period" { "" } else { "\"period\": .., " };
+        let help = format!("write it inside `every`: {{\"every\": {{{others}\"{word}\": ..}}}}");
         return Problem::key(&path, format!("unknown {what} `{word}`")).help(help);
     }
     // Do not suggest a key that is already present.
     let present = parent.find(value).and_then(Value::as_object);
     let is_absent = |name: &&str| present.is_none_or(|present| !present.contains_key(*name));
-    let absent = valid.iter().copied().filter(is_absent);
-    let meant = nearest(word, absent);
+    let meant = meant_key(word, &Vec::from_iter(valid.iter().copied().filter(is_absent)));
     let help = match (meant, valid) {
         (Some(meant), _) => Some(format!("did you mean `{meant}`?")),
         (None, []) => Some("this object takes no keys".to_owned()),

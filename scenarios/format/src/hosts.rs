@@ -44,6 +44,7 @@ pub enum HostSet {
 #[serde(deny_unknown_fields)]
 pub struct HostSettings {
     /// The hosts, by name, role or zone.
+    #[serde(default = "all_hosts")]
     pub select: Targets,
     /// Clock settings.
     pub clock: Option<ClockSettings>,
@@ -60,6 +61,10 @@ pub struct HostSettings {
     pub handler_time: Option<Nanos>,
     /// Overrides fields of `params` on these hosts.
     pub params: Option<Value>,
+}
+
+fn all_hosts() -> Targets {
+    Targets(vec![Selector::All])
 }
 
 /// How a host's clocks run.

@@ -16,6 +16,11 @@ pub(crate) struct MigrationLog {
 impl MigrationLog {
     pub(crate) fn record_move(&mut self, from: Path, to: Path) {
         self.has_old_spelling = true;
+        self.record_later_move(from, to);
+    }
+
+    /// Like `record_move`, for a name that is no sign of the earlier spelling.
+    pub(crate) fn record_later_move(&mut self, from: Path, to: Path) {
         self.moves.push((from, to));
     }
 

@@ -26,8 +26,9 @@ pub enum Selector {
     Client(u32),
     /// `random`: one random host. Each occurrence is chosen independently.
     Random,
-    /// `random:12`, `random:30%`: several random hosts.
-    Several(SampleSize),
+    /// `follower:3`, `worker:50%`, `random:12`: so many random hosts of those that a selector can
+    /// match.
+    Several(Box<Selector>, SampleSize),
     /// `majority`: a random majority of the hosts.
     Majority,
     /// `minority`: a random minority of the largest possible size.
@@ -58,28 +59,39 @@ pub enum Selector {
 /// The number of random hosts to choose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SampleSize {
-    /// This number, or all hosts if there are fewer.
+    /// This number.
     Count(u32),
-    /// This percentage, rounded down, but at least one host.
+    /// This percentage, rounded down, but at least one host unless it is 0.
     Percent(u32),
 }
 
 impl SampleSize {
     fn parse(text: &str) -> Option<SampleSize> {
+        let number = |digits| if digits == "0" { Some(0) } else { parse_plain(digits) };
         match text.strip_suffix('%') {
-            Some(digits) => parse_plain(digits.trim_end())
-                .filter(|percent| *percent <= 100)
-                .map(SampleSize::Percent),
-            None => parse_plain(text).map(SampleSize::Count),
+            Some(digits) => {
+                number(digits.trim_end()).filter(|percent| *percent <= 100).map(SampleSize::Percent)
+            }
+            None => number(text).map(SampleSize::Count),
         }
     }
 
-    /// The resulting count, out of `hosts`.
+    /// The resulting count, out of `hosts`. It may be more than there are.
     #[must_use]
     pub fn of(self, hosts: usize) -> usize {
         match self {
-            SampleSize::Count(count) => hosts.min(count as usize),
+            SampleSize::Count(count) => count as usize,
+            SampleSize::Percent(0) => 0,
             SampleSize::Percent(percent) => (hosts * percent as usize / 100).max(1),
+        }
+    }
+}
+
+impl fmt::Display for SampleSize {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SampleSize::Count(count) => write!(formatter, "{count}"),
+            SampleSize::Percent(share) => write!(formatter, "{share}%"),
         }
     }
 }
@@ -95,6 +107,12 @@ impl Targets {
         let selector =
             |host: &NodeId| Selector::parse(&host.to_string()).expect("an id is a selector");
         Targets(hosts.iter().map(selector).collect())
+    }
+
+    /// Whether the list asks for no host at all, as `[]` and `follower:0` do.
+    #[must_use]
+    pub fn is_no_host(&self) -> bool {
+        self.0.iter().all(Selector::is_no_host)
     }
 }
 
@@ -114,6 +132,21 @@ impl Selector {
     #[must_use]
     pub fn names_hosts(&self) -> bool {
         matches!(self, Selector::Host(_) | Selector::Hosts(..))
+    }
+
+    /// Whether this has a count of 0.
+    #[must_use]
+    pub fn is_no_host(&self) -> bool {
+        matches!(self, Selector::Several(_, SampleSize::Count(0) | SampleSize::Percent(0)))
+    }
+
+    /// The selector without its count: `follower` for `follower:3`.
+    #[must_use]
+    pub fn without_count(&self) -> &Selector {
+        match self {
+            Selector::Several(among, _) => among,
+            other => other,
+        }
     }
 
     /// The shortest selector for the host of this name.
@@ -147,7 +180,7 @@ impl Selector {
         }
     }
 
-    /// Reads `n1`, `n2..n40`, `leader+1`, `$L1`.
+    /// Reads `n1`, `n2..n40`, `leader+1`, `follower:3`, `$L1`.
     ///
     /// # Errors
     /// Returns a message if the text is invalid.
@@ -155,10 +188,8 @@ impl Selector {
         if let Some(name) = text.strip_prefix("host:") {
             return check_host_name(name).map(|()| Selector::HostName(name.to_owned()));
         }
-        if let Some(count) = text.strip_prefix("random:") {
-            return SampleSize::parse(count).map(Selector::Several).ok_or_else(|| {
-                format!("invalid selector `{text}`: write `random:12` or `random:30%`")
-            });
+        if let Some((among, size)) = text.split_once(':') {
+            return parse_several(text, among, size);
         }
         if let Some((first, last)) = text.split_once("..") {
             return match (parse_numbered(first), parse_numbered(last)) {
@@ -189,6 +220,26 @@ impl Selector {
             Some(selector) => Ok(selector),
             None => Ok(Selector::Named { name: name.to_owned(), offset }),
         }
+    }
+}
+
+fn parse_several(text: &str, among: &str, size: &str) -> Result<Selector, String> {
+    let among = Selector::parse(among)?;
+    let is_set = matches!(
+        among,
+        Selector::Hosts(..)
+            | Selector::Random
+            | Selector::All
+            | Selector::Clients
+            | Selector::Bound { offset: 0, .. }
+            | Selector::Named { offset: 0, .. }
+    );
+    if !is_set {
+        return Err(format!("invalid selector `{text}`: write `{among}`, which takes no count"));
+    }
+    match SampleSize::parse(size) {
+        Some(size) => Ok(Selector::Several(Box::new(among), size)),
+        None => Err(format!("invalid selector `{text}`: write `{among}:2` or `{among}:30%`")),
     }
 }
 
@@ -223,7 +274,10 @@ fn check_word(text: &str, word: &str) -> Result<(), String> {
     if first && others {
         Ok(())
     } else {
-        Err(format!("invalid selector `{text}`: write a name such as `n1`, `leader+1` or `$bound`"))
+        Err(format!(
+            "invalid selector `{text}`: write a name such as `n1`, `leader+1`, `follower:3` or \
+             `$bound`"
+        ))
     }
 }
 
@@ -235,8 +289,7 @@ impl fmt::Display for Selector {
             Selector::HostName(name) => write!(formatter, "host:{name}"),
             Selector::Client(number) => write!(formatter, "c{number}"),
             Selector::Random => formatter.write_str("random"),
-            Selector::Several(SampleSize::Count(count)) => write!(formatter, "random:{count}"),
-            Selector::Several(SampleSize::Percent(share)) => write!(formatter, "random:{share}%"),
+            Selector::Several(among, size) => write!(formatter, "{among}:{size}"),
             Selector::Majority => formatter.write_str("majority"),
             Selector::Minority => formatter.write_str("minority"),
             Selector::All => formatter.write_str("all"),
@@ -277,15 +330,18 @@ impl JsonSchema for Selector {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         // A word may be in any script, but in JavaScript `\w` matches only ASCII.
         let word = r"([A-Za-z_]|[^\x00-\x7f])([A-Za-z0-9_./-]|[^\x00-\x7f])*";
-        let sample = r"random:[1-9][0-9]*(\s*%)?";
+        let count = r":(0|[1-9][0-9]*)(\s*%)?";
         json_schema!({
             "description": "Selects hosts when the fault fires: `n1`, `n2..n40`, `c1`, one of \
-                            `names` (`db`, `host:db`), a host \
-                            role, a zone, a selector of the protocol (`leader`, `leader+1`), \
-                            `random`, `random:12`, `random:30%`, `majority`, `minority`, `all`, \
-                            `rest`, `clients`, or a script variable (`$L1`, `$L1+1`).",
+                            `names` (`db`, `host:db`), a host role, a zone, one host that a \
+                            selector of the protocol matches (`leader`, `follower`, `leader+1`), \
+                            `random`, `majority`, `minority`, `all`, `rest`, `clients`, or a \
+                            script variable (`$L1`, `$L1+1`). A count chooses so many of the \
+                            matches at random: `follower:3`, `worker:50%`, `random:12`, or \
+                            `follower:0` for none. If there are too few, `random` takes all \
+                            hosts, and any other selector has no match.",
             "type": "string",
-            "pattern": format!(r"^({sample}|host:[\w.-]+|\$?{word}(\+[0-9]+)?)$"),
+            "pattern": format!(r"^(host:[\w.-]+|\$?{word}(\+[0-9]+)?({count})?)$"),
         })
     }
 }

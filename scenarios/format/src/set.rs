@@ -1,11 +1,15 @@
 //! `--set path=value`: a field of the scenario given on the command line.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::decode::Problem;
 use super::error::{Error, ErrorKind, Errors};
 use super::path::{Path, Segment};
+use super::schema::SCENARIO;
 use super::vary::SWEEP_FIELDS;
+
+/// The fields whose defaults depend on the rest of the scenario, and on the earlier ones here.
+pub(crate) const DEFAULTED_FIELDS: [&str; 4] = ["nodes", "inputs", "workloads", "end"];
 
 /// One `path=value`.
 #[derive(Clone, Debug, PartialEq)]
@@ -99,7 +103,17 @@ impl Setting {
         }
     }
 
-    /// Sets the value. Creates missing objects along the path, but not missing lists.
+    /// Whether this changes a part of a field that the scenario leaves to its default.
+    pub(super) fn needs_default(&self, scenario: &Value) -> bool {
+        let [Segment::Key(field), part, ..] = &self.path.0[..] else { return false };
+        // These keys state an end of their own.
+        let is_key = |key: &&str| matches!(part, Segment::Key(own) if own == key);
+        let is_own_end = field == "end" && ["heal_at", "when", "at_most"].iter().any(is_key);
+        DEFAULTED_FIELDS.contains(&field.as_str()) && scenario[field].is_null() && !is_own_end
+    }
+
+    /// Sets the value. Creates missing objects along the path, and the next entry of `hosts`. The
+    /// entries of other lists have no meaning without their required keys.
     pub(super) fn apply(&self, whole: &mut Value) -> Result<(), Problem> {
         let (last, way) = self.path.0.split_last().ok_or_else(|| self.error(0, "is empty"))?;
         if self.path.is_in_any(&["extends"]) {
@@ -122,27 +136,39 @@ impl Setting {
         segment: &Segment,
         depth: usize,
     ) -> Result<&'a mut Value, Problem> {
+        let (way, rest) = self.path.0.split_at(depth);
+        let field = match way {
+            [Segment::Key(field)] => field.as_str(),
+            _ => "",
+        };
         match segment {
             Segment::Key(key) => {
+                if target.is_array() || SCENARIO["properties"][field]["type"] == "array" {
+                    let index = key.parse::<usize>().ok();
+                    let rest = if index.is_some() { &rest[1..] } else { rest };
+                    let meant = Path([way, &[Segment::Index(index.unwrap_or(0))], rest].concat());
+                    return Err(self.error(depth, "is a list").help(format!("write `{meant}`")));
+                }
                 if target.is_null() {
                     *target = Value::Object(Map::new());
-                }
-                if target.is_array() {
-                    let index = key.parse::<usize>().unwrap_or(0);
-                    return Err(self.error(depth, &format!("is a list; index it with `[{index}]`")));
                 }
                 let object = target.as_object_mut();
                 let object = object.ok_or_else(|| self.error(depth, "is not an object"))?;
                 Ok(object.entry(key.clone()).or_insert(Value::Null))
             }
-            Segment::Index(_) if target.is_null() => {
-                let help = "write it there; `validate FILE --print` shows the defaults";
-                Err(self.error(depth, "is not in the file").help(help.to_owned()))
-            }
             Segment::Index(index) => {
+                if target.is_null() && field == "hosts" {
+                    *target = Value::Array(Vec::new());
+                } else if target.is_null() {
+                    let help = "write this list into the file, or give all of it as the value";
+                    return Err(self.error(depth, "is not in the file").help(help.to_owned()));
+                }
                 let list = target.as_array_mut();
                 let list = list.ok_or_else(|| self.error(depth, "is not a list"))?;
                 let count = list.len();
+                if field == "hosts" && *index == count {
+                    list.push(json!({ "select": "all" }));
+                }
                 list.get_mut(*index).ok_or_else(|| {
                     self.error(depth, &format!("has length {count}; indexes start at 0"))
                 })

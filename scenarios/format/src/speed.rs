@@ -25,6 +25,11 @@ impl Speed {
     /// Full speed.
     pub const FULL: Speed = Speed { ppm: 1_000_000 };
 
+    /// The speed that is as many times slower as this one is faster.
+    pub(crate) fn inverse(self) -> Speed {
+        Speed { ppm: (FULL_PPM * FULL_PPM / f64::from(self.ppm)).round().min(PPM_MAX) as u32 }
+    }
+
     fn from_ratio(ratio: f64) -> Result<Speed, String> {
         let ppm = (ratio * FULL_PPM).round();
         if !(1.0..=PPM_MAX).contains(&ppm) {
@@ -81,7 +86,7 @@ impl JsonSchema for Speed {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "A speed factor: 1 is full speed, and 0.5 or \"50%\" takes twice as \
+            "description": "A relative speed: 1 is full speed, and 0.5 or \"50%\" takes twice as \
                             long.",
             "anyOf": [
                 { "type": "number", "minimum": 1e-6, "maximum": 1000 },

@@ -401,7 +401,10 @@ impl Failure {
             ));
         }
         let is_old = version != Some(FORMAT_VERSION);
-        let notes = if is_old { migrate::failure(&mut value, catalog) } else { Vec::new() };
+        let mut notes = if is_old { migrate::failure(&mut value, catalog) } else { Vec::new() };
+        if let Some(scenario) = value.get_mut("scenario") {
+            notes.extend(migrate::recorded_slowdowns(scenario));
+        }
         let mut failure: Failure = seedbed_interface::decode(&value).map_err(|error| {
             let path = error.path.to_string();
             let path = if path.is_empty() { "the file" } else { &path };

@@ -76,6 +76,19 @@ fn the_order_of_fields_and_white_space_do_not_matter() {
 }
 
 #[test]
+fn a_slow_fault_of_either_version_keeps_its_direction_or_gets_a_note() {
+    for version in [1, FORMAT_VERSION] {
+        let faults = json!([{ "slow": { "factor": 0.1 } }, { "slow": { "factor": 10 } }]);
+        let scenario = json!({ "format_version": version, "faults": faults });
+        let stored = Failure { format_version: version, scenario, ..failure() };
+        let read = parse(&stored.to_text()).unwrap();
+        assert_eq!(read.scenario["faults"][0]["slow"], json!({ "speed": 0.1 }));
+        assert!(read.scenario["faults"][1]["slow"].get("speed").is_none());
+        assert_eq!(read.migration_notes.len(), 1);
+    }
+}
+
+#[test]
 fn another_version_is_named_before_anything_else() {
     let text = failure().to_text().replace("\"format_version\": 2", "\"format_version\": 3");
     let error = parse(&text).unwrap_err().to_string();

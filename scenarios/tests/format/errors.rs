@@ -466,14 +466,14 @@ const CASES: &[(&str, &str, &str)] = &[
         "\"restart\": { \"at\": \"6s\", \"select\": \"n1\", \"params\": { \"heart\": \"1ms\" } }",
     ),
     (
-        "slow without handler time or factor",
+        "slow without handler time or speed",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
         "\"slow\": { \"at\": \"6s\", \"select\": \"n1\" }",
     ),
     (
-        "slow with a zero factor",
+        "slow with a zero speed",
         "\"crash\": { \"at\": \"6s\", \"select\": \"n1\", \"for\": \"1s\" }",
-        "\"slow\": { \"at\": \"6s\", \"select\": \"n1\", \"factor\": 0 }",
+        "\"slow\": { \"at\": \"6s\", \"select\": \"n1\", \"speed\": 0 }",
     ),
     (
         "join without spare hosts",

@@ -129,6 +129,12 @@ fn selectors_parse_to_the_right_variant() {
     assert_eq!(Selector::parse("leader+1"), Ok(named("leader", 1)));
     assert_eq!(Selector::parse("n0"), Ok(named("n0", 0)));
     assert_eq!(Selector::parse("node"), Ok(named("node", 0)));
+    for text in ["follower:3", "worker:50%", "random:0", "n2..n9:2", "$L1:1"] {
+        assert_eq!(Selector::parse(text).map(|selector| selector.to_string()).as_deref(), Ok(text));
+    }
+    for wrong in ["n1:2", "leader+1:2", "rest:2", "all:", "all:01", "all:101%", "all:1:1"] {
+        assert!(Selector::parse(wrong).is_err(), "{wrong} was accepted");
+    }
     for wrong in ["", "$", "+1", "leader+", "leader+x", "n1+1", "all+1", "a b", "1n"] {
         assert!(Selector::parse(wrong).is_err(), "{wrong} was accepted");
     }

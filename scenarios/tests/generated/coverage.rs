@@ -156,7 +156,7 @@ fn selector_form(text: &str) -> &'static str {
         Selector::Hosts(..) => "hosts",
         Selector::Client(_) => "client",
         Selector::Random => "random",
-        Selector::Several(_) => "several",
+        Selector::Several(..) => "several",
         Selector::Majority => "majority",
         Selector::Minority => "minority",
         Selector::All => "all",

@@ -42,7 +42,7 @@ const ONE_OF: &[(&str, &[&str])] = &[
 
 /// Keys of which at least one is required.
 const ANY_OF: &[(&str, &[&str])] = &[
-    ("Slow", &["factor", "handler_time"]),
+    ("Slow", &["speed", "handler_time"]),
     ("DiskSlow", &["factor", "by"]),
     ("DiskSettings", &["latency", "throughput", "capacity"]),
 ];
@@ -63,9 +63,6 @@ const STREAM_KEYS: [&str; 2] = ["dead_link", "retransmit"];
 
 /// Zones are named after regions so that the measured latencies of `wan` apply to them.
 pub const REGIONS: [&str; 3] = ["virginia", "tokyo", "ireland"];
-
-/// `(definition, key, other)`: `key` is not allowed together with `other`.
-const CONFLICTS: &[(&str, &str, &str)] = &[("Clog", "to", "select"), ("Unclog", "to", "select")];
 
 impl<'s> Writer<'s> {
     /// Removes conflicting keys from `wanted` and adds required ones.
@@ -123,9 +120,13 @@ impl<'s> Writer<'s> {
                 wanted.push(*self.draw.one(&keys));
             }
         }
-        for (owner, key, beside) in CONFLICTS {
-            if place.owner == *owner && wanted.contains(beside) {
-                wanted.retain(|one| one != key);
+        // A fault of links takes `select`, or else `from` and `to`.
+        let has_ends = wanted.contains(&"from") || wanted.contains(&"to");
+        if properties.contains_key("to") && wanted.contains(&"select") && has_ends {
+            if self.draw.once_in(2) {
+                wanted.retain(|key| *key != "select");
+            } else {
+                wanted.retain(|key| !["from", "to"].contains(key));
             }
         }
         for (key, other) in ONLY_WITH {
@@ -343,6 +344,7 @@ impl<'s> Writer<'s> {
                 json!(distinct(kinds))
             }
             ("BitRot", "bytes") => json!([0, self.draw.between(1, 64)]),
+            ("Slow", "speed") => json!(format!("{}%", self.draw.between(1, 99))),
             ("DiskSlow", "factor") => json!(self.draw.between(2, 50)),
             ("Partition", "groups") => self.groups(place),
             (_, "steps" | "else") if schema["type"] == "array" => {

@@ -33,7 +33,7 @@ fn ok_operations(output: &RunOutput) -> u64 {
 fn a_slow_host_ticks_late_and_answers_late() {
     let quick = with(json!([]));
     let slow = with_one(json!({ "slow":
-        { "at": "500ms", "select": "n1", "handler_time": "4ms", "factor": 0.5, "for": "1s" } }));
+        { "at": "500ms", "select": "n1", "handler_time": "4ms", "speed": 0.5, "for": "1s" } }));
     // Each timer and each message takes 8 ms, so n1 cannot send 100 ticks per second.
     assert_eq!(ticks(&quick, "n1", "n2", 600..1400), 80);
     assert!(ticks(&slow, "n1", "n2", 600..1400) < 50);
@@ -43,10 +43,11 @@ fn a_slow_host_ticks_late_and_answers_late() {
 }
 
 #[test]
-fn a_slowdown_factor_needs_a_nonzero_step_time() {
-    let fault = json!([{ "slow": { "at": "500ms", "select": "n1", "factor": 0.1, "for": "1s" } }]);
+fn a_lower_speed_needs_a_nonzero_step_time() {
+    let fault = json!([{ "slow": { "at": "500ms", "select": "n1", "speed": 0.1, "for": "1s" } }]);
     let record = run(json!({ "faults": fault.clone() }));
     assert_eq!(record.verdict, Verdict::Unknown, "{:?}", record.message);
+    assert!(record.message.is_some_and(|message| message.contains("handler_time")));
     let hosts = json!([{ "select": "n1", "handler_time": "100us" }]);
     let record = run(json!({ "faults": fault, "hosts": hosts }));
     assert_eq!((record.verdict, record.faults["slow"]), (Verdict::Pass, 1));

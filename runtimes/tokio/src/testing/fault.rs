@@ -314,7 +314,7 @@ impl Fault {
     }
 
     /// Makes the hosts take this long for each packet, timer or other event. Computing takes no
-    /// simulated time, so a scenario's `factor` would only scale this value.
+    /// simulated time, so a scenario's `speed` would only scale this value.
     #[track_caller]
     pub fn slow(hosts: impl Hosts, per_event: Duration) -> Fault {
         let select = victims(&hosts);

@@ -30,6 +30,8 @@ pub struct Document {
     /// Which source each top-level field is from.
     pub(super) origins: VecMap<String, usize>,
     pub(super) settings: Vec<Setting>,
+    /// Those of the `settings` that change a part of a default, which `value` does not have yet.
+    pub(super) waiting: Vec<Setting>,
     /// The fields that a sweep varies: the variants, and then `vary` in the order of the file.
     pub varied: Vec<WrittenField>,
     /// The variant whose settings are applied, with its place in the file.
@@ -42,13 +44,14 @@ pub struct Document {
 
 impl Document {
     /// Applies `path=value` settings to a file.
-    pub(super) fn new(merged: MergedFiles, settings: &[Setting]) -> Result<Document, Errors> {
+    pub(super) fn new(merged: MergedFiles, settings: Vec<Setting>) -> Result<Document, Errors> {
         let MergedFiles { sources, value, origins } = merged;
         let mut document = Document {
             sources,
             value,
             origins,
             settings: Vec::new(),
+            waiting: Vec::new(),
             varied: Vec::new(),
             variant: None,
             plots: None,
@@ -58,7 +61,7 @@ impl Document {
         let variants = document.read_sweep_fields()?;
         let own_protocol = document.value["protocol"].clone();
         let mut errors = Vec::new();
-        for setting in document.choose_variant(variants, settings.to_vec())? {
+        for setting in document.choose_variant(variants, settings)? {
             errors.extend(document.apply(setting).err());
         }
         Errors::check(errors)?;
@@ -68,14 +71,33 @@ impl Document {
     }
 
     pub(super) fn apply(&mut self, setting: Setting) -> Result<(), Error> {
-        if let Err(problem) = setting.apply(&mut self.value) {
-            return Err(self.locate_in_grid(&setting, &problem).unwrap_or_else(|| {
-                let message = format!("in {}: {}", setting.flag(), problem.message);
-                Error::new(ErrorKind::CommandLine, problem.path, message).help(problem.help)
-            }));
+        self.waiting.retain(|earlier| !setting.path.holds(&earlier.path));
+        if setting.needs_default(&self.value) {
+            self.waiting.push(setting.clone());
+        } else {
+            self.write(&setting)?;
         }
         self.settings.push(setting);
         Ok(())
+    }
+
+    /// Puts the value of a setting into the JSON.
+    pub(super) fn write(&mut self, setting: &Setting) -> Result<(), Error> {
+        setting.apply(&mut self.value).map_err(|problem| {
+            self.locate_in_grid(setting, &problem).unwrap_or_else(|| {
+                let message = format!("in {}: {}", setting.flag(), problem.message);
+                Error::new(ErrorKind::CommandLine, problem.path, message).help(problem.help)
+            })
+        })
+    }
+
+    /// Whether the file or a setting gives a value to the field at `path`.
+    pub(super) fn has_value(&self, path: &Path) -> bool {
+        let gives_it = |setting: &Setting| match path.0.strip_prefix(&setting.path.0[..]) {
+            Some(inside) => Path(inside.to_vec()).find(&setting.value).is_some(),
+            None => path.holds(&setting.path),
+        };
+        path.find(&self.value).is_some() || self.waiting.iter().any(gives_it)
     }
 
     /// Whether `vary` or a setting chooses the field at `path`, or a part of it.

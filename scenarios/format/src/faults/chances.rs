@@ -5,6 +5,7 @@ use seedbed_sim::control::{CLIENT_REPLY, CLIENT_REQUEST};
 
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
+use super::links::{LinkChoice, chooses_links};
 use super::neutral::NeutralValue;
 use super::sockets::check_ports;
 use super::{RandomKind, Symptom};
@@ -16,7 +17,7 @@ use crate::units::Probability;
 
 const AREA: Area = Area::Network;
 
-/// Declares a link fault, and appends the fields `from`, `to`, `kinds` and `ports`.
+/// Declares a link fault, and appends the fields `select`, `from`, `to`, `kinds` and `ports`.
 macro_rules! shaping_fault {
     (
         $(#[$about:meta])+
@@ -27,6 +28,8 @@ macro_rules! shaping_fault {
             $(#[$about])+
             pub struct $name {
                 $($own_fields)*
+                /// Selects all links to and from these hosts, in place of `from` and `to`.
+                pub select: Option<Targets>,
                 /// The senders. Defaults to all hosts and clients.
                 pub from: Option<Targets>,
                 /// The receivers. Defaults to all hosts and clients.
@@ -43,16 +46,19 @@ macro_rules! shaping_fault {
             $($manual)+
         }
 
+        chooses_links!($name);
+
         impl $name {
             /// The affected messages.
             #[must_use]
             pub fn traffic(&self) -> Traffic<'_> {
-                let (from, to, kinds) = (self.from.as_ref(), self.to.as_ref(), &self.kinds);
+                let kinds = self.kinds.as_deref().unwrap_or_default();
                 let ports = self.ports.as_deref().unwrap_or_default();
-                Traffic { from, to, kinds: kinds.as_deref().unwrap_or_default(), ports }
+                Traffic { links: self.links(), kinds, ports }
             }
 
             fn check_traffic(&self, at: &FieldCursor<'_>) {
+                self.links().check(at);
                 check_kinds(self.kinds.as_ref(), at);
                 check_ports(self.ports.as_deref(), at);
             }
@@ -63,10 +69,8 @@ macro_rules! shaping_fault {
 /// The messages that a link fault affects.
 #[derive(Clone, Copy, Debug)]
 pub struct Traffic<'a> {
-    /// The senders. `None` means all hosts and clients.
-    pub from: Option<&'a Targets>,
-    /// The receivers. `None` means all hosts and clients.
-    pub to: Option<&'a Targets>,
+    /// The links on which they travel.
+    pub links: LinkChoice<'a>,
     /// The kinds; all if empty.
     pub kinds: &'a [String],
     /// The ports; all traffic if empty.
@@ -92,9 +96,10 @@ fn check_between_hosts(traffic: Traffic<'_>, at: &FieldCursor<'_>) {
         let message = "this fault does not apply to client requests and replies";
         at.key("kinds").error_with_help(message, HELP);
     }
-    let is_client =
-        |selector: &Selector| matches!(selector, Selector::Clients | Selector::Client(_));
-    for (key, targets) in [("from", traffic.from), ("to", traffic.to)] {
+    let is_client = |selector: &Selector| {
+        matches!(selector.without_count(), Selector::Clients | Selector::Client(_))
+    };
+    for (key, targets) in traffic.links.fields() {
         if targets.is_some_and(|targets| !targets.0.is_empty() && targets.0.iter().all(is_client)) {
             let message = "this fault does not apply to clients";
             at.key(key).error_with_help(message, HELP);
@@ -118,7 +123,7 @@ shaping_fault! {
     evidence: "`messages.lost`.",
     fault_class: None,
     traits: {
-        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        shrinkable_lists: &["select", "from", "to", "kinds", "ports"],
         random: Some(RandomKind::Loss),
         weight: 3,
     },
@@ -146,7 +151,7 @@ shaping_fault! {
     evidence: "`messages.duplicated`.",
     fault_class: None,
     traits: {
-        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        shrinkable_lists: &["select", "from", "to", "kinds", "ports"],
         random: Some(RandomKind::Duplicate),
         weight: 1,
         keeps_synchrony: true,
@@ -177,7 +182,7 @@ shaping_fault! {
     evidence: "The trace shows later messages of a link arriving before earlier ones.",
     fault_class: None,
     traits: {
-        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        shrinkable_lists: &["select", "from", "to", "kinds", "ports"],
         random: Some(RandomKind::Reorder),
         weight: 1,
     },
@@ -207,7 +212,7 @@ shaping_fault! {
     fault_class: None,
     traits: {
         symptom: Symptom::LateMessages,
-        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        shrinkable_lists: &["select", "from", "to", "kinds", "ports"],
         random: Some(RandomKind::Delay),
         weight: 3,
     },
@@ -236,7 +241,7 @@ shaping_fault! {
          that were dropped.",
     fault_class: Some(FaultClass::Corruption),
     traits: {
-        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        shrinkable_lists: &["select", "from", "to", "kinds", "ports"],
         random: Some(RandomKind::Corrupt),
         weight: 2,
     },
@@ -263,7 +268,7 @@ shaping_fault! {
     evidence: "`messages.misdirected`. With `addressee`, also `messages.undecodable`.",
     fault_class: Some(FaultClass::Misdirection),
     traits: {
-        shrinkable_lists: &["from", "to", "kinds", "ports"],
+        shrinkable_lists: &["select", "from", "to", "kinds", "ports"],
         random: Some(RandomKind::Misdirect),
         weight: 2,
     },

@@ -241,7 +241,7 @@ fault! {
     pub struct DiskSlow {
         /// The hosts whose disks are affected.
         pub select: Targets,
-        /// The latency multiplier, with a precision of 0.01.
+        /// How many times as long each operation takes, with a precision of 0.01.
         #[schemars(extend("range" = Ranges { valid: "1..1000000", usual: "1..10000" }))]
         pub factor: Option<f64>,
         /// Extra latency, added after `factor` is applied.
@@ -254,11 +254,11 @@ fault! {
     evidence: "The counter `faults.disk_slow`. Operations take longer.",
     fault_class: None,
     traits: { shrinkable_lists: &["select"], random: Some(RandomKind::DiskSlow), weight: 2 },
-    neutral: |fault| NeutralValue::hosts(&fault.select).or(NeutralValue::when(
+    neutral: |fault| NeutralValue::when(
         fault.factor.unwrap_or(1.0) == 1.0 && fault.by.unwrap_or_default() == Nanos::ZERO,
         &["factor", "by"],
         "this fault does not slow the disk: set `factor` above 1, or `by` above 0",
-    )),
+    ),
 }
 
 impl FaultSettings for DiskSlow {}
@@ -275,7 +275,6 @@ fault! {
     evidence: "The counter `faults.disk_stuck`. Messages that wait for a sync are not sent.",
     fault_class: None,
     traits: { shrinkable_lists: &["select"], random: Some(RandomKind::DiskStuck), weight: 2 },
-    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for DiskStuck {}

@@ -72,7 +72,6 @@ fault! {
         keeps_synchrony: true,
         must_meet_work: true,
     },
-    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for Crash {
@@ -152,20 +151,19 @@ fault! {
     pub struct Slow {
         /// The affected hosts.
         pub select: Targets,
-        /// The relative CPU speed. At 0.1, handlers take ten times as long. Defaults to 1. If the
-        /// protocol reports no CPU time, also set `handler_time`, here or in `hosts`. Otherwise
-        /// there is nothing to slow down.
+        /// The share of their CPU speed that the hosts keep, at most 100%. At `"10%"`, handlers
+        /// take ten times as long. Defaults to 100%. If the protocol reports no CPU time, also set
+        /// `handler_time`, here or in `hosts`. Otherwise there is nothing to slow down.
         #[serde(default, skip_serializing_if = "is_default")]
-        pub factor: Speed,
-        /// Extra time per handler call, added before `factor` is applied. Defaults to 0.
+        pub speed: Speed,
+        /// Extra time per handler call, added before `speed` is applied. Defaults to 0.
         #[serde(default, skip_serializing_if = "is_default")]
         pub handler_time: Nanos,
     }
     lasts: "The duration. By default the fault lasts until a heal.",
     models: "A throttled, overcommitted or busy CPU. The host works but cannot keep up.",
     example: r#"{ "slow": { "at": "2s", "select": "leader", "handler_time": "5ms",
-        "factor": 0.5, "for":
-        "1s" } }"#,
+        "speed": "50%", "for": "1s" } }"#,
     evidence: "`faults.slow` counts the fault once it has delayed a handler. Latencies rise.",
     fault_class: None,
     traits: {
@@ -174,14 +172,28 @@ fault! {
         weight: 1,
         must_meet_work: true,
     },
-    neutral: |fault| NeutralValue::hosts(&fault.select).or(NeutralValue::when(
-        fault.factor == Speed::FULL && fault.handler_time == Nanos::ZERO,
-        &["factor", "handler_time"],
-        "this fault does not slow the host: set `factor` below 1, or `handler_time` above 0",
-    )),
+    neutral: |fault| NeutralValue::when(
+        fault.speed == Speed::FULL && fault.handler_time == Nanos::ZERO,
+        &["speed", "handler_time"],
+        "this fault does not slow the host: set `handler_time` above 0, or `speed` below 100%",
+    ),
 }
 
-impl FaultSettings for Slow {}
+impl FaultSettings for Slow {
+    fn check(&self, at: &FieldCursor<'_>) {
+        let speed = self.speed;
+        if speed > Speed::FULL {
+            let message =
+                format!("this would make the hosts {speed} times as fast, and not slower");
+            let help = format!(
+                "write `\"speed\": {}` for hosts that take {speed} times as long; only `cpu` in \
+                 `hosts` can make them faster",
+                speed.inverse()
+            );
+            at.key("speed").error_with_help(message, &help);
+        }
+    }
+}
 
 fault! {
     /// Shuts hosts down gracefully. Pending syncs finish and their messages are sent first. A heal
@@ -200,7 +212,6 @@ fault! {
         stops_host: true,
         must_meet_work: true,
     },
-    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for Leave {}
@@ -319,7 +330,6 @@ fault! {
         weight: 4,
         must_meet_work: true,
     },
-    neutral: |fault| NeutralValue::hosts(&fault.select),
 }
 
 impl FaultSettings for Pause {}

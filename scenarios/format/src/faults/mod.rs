@@ -23,7 +23,6 @@
 //!     evidence: "The trace shows pause and resume; timers of the host fire late.",
 //!     fault_class: None,
 //!     traits: { shrinkable_lists: &["select"], random: Some(RandomKind::Pause), weight: 4 },
-//!     neutral: |fault| NeutralValue::hosts(&fault.select),
 //! }
 //!
 //! impl FaultSettings for Pause {}
@@ -38,10 +37,11 @@
 //!   optional. Tests run the example with Raft.
 //! - **`traits`** has the [`KindTraits`] that differ from the default: repairs, symptom, shrinkable
 //!   lists, and the generator's weight and conditions. `{}` is valid.
-//! - **`neutral`** is optional. It finds a value that turns the fault off; see `neutral.rs`.
+//! - **`neutral`** is optional. It finds a value that turns the fault off, such as a chance of 0.
 //! - **`FaultSettings`** may stay empty. Its `check` takes any rule that a range cannot state.
 //!
-//! Then add its variant and its key to `faults!` in `mod.rs`.
+//! Then add its variant and its key to `faults!` in `mod.rs`. The compiler asks in `neutral.rs`
+//! which field chooses its hosts. That is `select`, and for links also `from` and `to`.
 //!
 //! ## 2. Write its effect
 //!
@@ -81,6 +81,7 @@ mod declare;
 mod disks;
 mod hosts;
 mod kind;
+mod links;
 mod network;
 mod neutral;
 mod partitions;
@@ -102,6 +103,7 @@ pub use self::declare::{Area, CommonFields, Manual};
 pub use self::disks::*;
 pub use self::hosts::*;
 pub use self::kind::{KindTraits, Symptom};
+pub use self::links::LinkChoice;
 pub use self::network::*;
 use self::neutral::NeutralValue;
 pub use self::partitions::*;
@@ -420,6 +422,7 @@ impl FaultSpec {
     pub(crate) fn neutral_value(&self) -> Option<NeutralValue> {
         let is_empty = self.settings().common().duration == Some(Nanos::ZERO);
         NeutralValue::when(is_empty, &["for"], "`for` must be greater than 0")
+            .or(self.without_hosts())
             .or(self.settings().neutral_value())
     }
 

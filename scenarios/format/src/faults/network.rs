@@ -6,6 +6,7 @@ use serde::de::{self, MapAccess};
 
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
+use super::links::chooses_links;
 use super::{FaultKind, RandomKind};
 use crate::notation::{Notations, deserialize_by_notations, one, only_key};
 use crate::schema::derive::*;
@@ -22,7 +23,7 @@ fault! {
         pub from: Option<Targets>,
         /// The receivers. Defaults to all hosts.
         pub to: Option<Targets>,
-        /// Selects all links to and from these hosts.
+        /// Selects all links to and from these hosts, in place of `from` and `to`.
         pub select: Option<Targets>,
     }
     lasts: "The duration. By default the fault lasts until an unclog or a heal.",
@@ -39,9 +40,11 @@ fault! {
     },
 }
 
+chooses_links!(Clog);
+
 impl FaultSettings for Clog {
     fn check(&self, at: &FieldCursor<'_>) {
-        check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
+        self.links().check(at);
     }
 }
 
@@ -53,7 +56,7 @@ fault! {
         pub from: Option<Targets>,
         /// The receivers. Defaults to all hosts.
         pub to: Option<Targets>,
-        /// Selects all links to and from these hosts.
+        /// Selects all links to and from these hosts, in place of `from` and `to`.
         pub select: Option<Targets>,
     }
     models: "A congested path that clears.",
@@ -64,9 +67,11 @@ fault! {
     traits: { ended_by: &[] },
 }
 
+chooses_links!(Unclog);
+
 impl FaultSettings for Unclog {
     fn check(&self, at: &FieldCursor<'_>) {
-        check_link_choice(self.from.as_ref().or(self.to.as_ref()), self.select.as_ref(), at);
+        self.links().check(at);
     }
 }
 
@@ -151,13 +156,6 @@ impl FaultSettings for MessageFault {
     }
 }
 
-fn check_link_choice(links: Option<&Targets>, select: Option<&Targets>, at: &FieldCursor<'_>) {
-    if links.is_some() && select.is_some() {
-        let help = "use `select` for all links of some hosts, or `from` and `to` for one direction";
-        at.error_with_help("`select` cannot be combined with `from` or `to`", help);
-    }
-}
-
 fault! {
     /// Limits the bandwidth of links. If several such faults overlap on a link, the lowest rate and
     /// the shortest queue apply. When the fault ends, queued messages are sent immediately.
@@ -166,6 +164,8 @@ fault! {
         pub rate: Bandwidth,
         /// The queue size per link. Messages that do not fit are dropped. Defaults to 64KiB.
         pub queue: Option<Size>,
+        /// Selects all links to and from these hosts, in place of `from` and `to`.
+        pub select: Option<Targets>,
         /// The senders. Defaults to all hosts and clients.
         pub from: Option<Targets>,
         /// The receivers. Defaults to all hosts and clients.
@@ -180,10 +180,20 @@ fault! {
     evidence: "The trace shows messages sent as `queued`, with longer delivery times. \
          `messages.queue_dropped` counts drops from a full queue.",
     fault_class: None,
-    traits: { shrinkable_lists: &["from", "to"], random: Some(RandomKind::Bandwidth), weight: 1 },
+    traits: {
+        shrinkable_lists: &["select", "from", "to"],
+        random: Some(RandomKind::Bandwidth),
+        weight: 1,
+    },
 }
 
-impl FaultSettings for Throttle {}
+chooses_links!(Throttle);
+
+impl FaultSettings for Throttle {
+    fn check(&self, at: &FieldCursor<'_>) {
+        self.links().check(at);
+    }
+}
 
 /// The action to apply to the message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

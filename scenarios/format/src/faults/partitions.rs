@@ -232,8 +232,9 @@ fn check_flap(flap: &Flap, at: &FieldCursor<'_>) {
 }
 
 fn check_clients(cut: &ClientCut, at: &FieldCursor<'_>) {
-    let is_client =
-        |selector: &Selector| matches!(selector, Selector::Clients | Selector::Client(_));
+    let is_client = |selector: &Selector| {
+        matches!(selector.without_count(), Selector::Clients | Selector::Client(_))
+    };
     for (selector, at) in at.key("select").each(&cut.select.0) {
         if !is_client(selector) {
             let help = "use `groups` to cut hosts off from each other";

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::RandomKind;
 use super::check::{FieldCursor, Requirement};
 use super::declare::{Area, FaultSettings, fault};
+use super::links::chooses_links;
 use crate::schema::derive::*;
 use crate::selector::Targets;
 use crate::units::Nanos;
@@ -66,6 +67,8 @@ fault! {
     /// Resets the established TCP connections between hosts, whichever end has opened them. Both
     /// ends get `ECONNRESET` at once, and the data in flight is lost. New connections work.
     pub struct Reset {
+        /// Selects all connections of these hosts, in place of `from` and `to`.
+        pub select: Option<Targets>,
         /// The hosts at one end. Defaults to all.
         pub from: Option<Targets>,
         /// The hosts at the other end. Defaults to all.
@@ -82,15 +85,18 @@ fault! {
     fault_class: None,
     traits: {
         ended_by: &[],
-        shrinkable_lists: &["from", "to", "ports"],
+        shrinkable_lists: &["select", "from", "to", "ports"],
         random: Some(RandomKind::Reset),
         is_instant: true,
         needs_sockets: true,
     },
 }
 
+chooses_links!(Reset);
+
 impl FaultSettings for Reset {
     fn check(&self, at: &FieldCursor<'_>) {
+        self.links().check(at);
         check_ports(self.ports.as_deref(), at);
     }
 }

@@ -9,6 +9,7 @@ use crate::document::Document;
 use crate::error::{Error, ErrorKind, Errors};
 use crate::files::Files;
 use crate::loaded::LoadedScenario;
+use crate::migrate::current_setting;
 use crate::path::Path;
 use crate::set::Setting;
 use crate::source::MergedFiles;
@@ -62,7 +63,7 @@ impl ScenarioFile {
     /// # Errors
     /// Fails if a setting does not fit the file, or if the file's own grid is invalid.
     pub fn at(&self, settings: &[Setting]) -> Result<Document, Errors> {
-        Document::new(self.0.clone(), settings)
+        Document::new(self.0.clone(), settings.iter().map(current_setting).collect())
     }
 
     /// The valid scenario with these settings.

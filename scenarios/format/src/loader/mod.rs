@@ -5,6 +5,7 @@ mod extends;
 mod file;
 mod foreign;
 mod inputs;
+mod inside_defaults;
 mod pins;
 mod preset;
 mod read;
@@ -92,9 +93,14 @@ pub fn share_defaults(
             continue;
         };
         let shared = largest.document.value[key].clone();
+        let is_inside =
+            |setting: &Setting| setting.path.is_in_any(&[key]) && setting.path.0.len() > 1;
         for point in points.iter_mut() {
             if has_default(point) && point.document.value[key] != shared {
                 point.document.value[key] = shared.clone();
+                for setting in point.document.settings.clone().into_iter().filter(is_inside) {
+                    point.document.write(&setting)?;
+                }
                 let defaulted = std::mem::take(&mut point.scenario.defaulted);
                 let again = load_document(files, point.document.clone(), catalog)?;
                 point.scenario = Scenario { defaulted, ..again.scenario };

@@ -1,11 +1,12 @@
 //! Takes a parsed document through the remaining stages.
 
 use super::valid::decode_valid;
-use super::{inputs, pins, preset, template};
+use super::{inputs, inside_defaults, pins, preset, template};
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
 use crate::files::Files;
+use crate::generate::has_choices;
 use crate::loaded::LoadedScenario;
 use crate::set::Setting;
 use crate::vary::{SWEEP_FIELDS, VARIANT, WrittenField};
@@ -21,11 +22,18 @@ pub fn load_document(
 ) -> Result<LoadedScenario, Errors> {
     choose_point(&mut document)?;
     pins::apply_pins(&mut document)?;
-    if template::is_template(document.value()) {
+    let waits_with_choices = document.waiting.iter().any(|setting| has_choices(&setting.value));
+    if template::is_template(document.value()) || waits_with_choices {
+        // The defaults of a template may differ from seed to seed.
+        for setting in std::mem::take(&mut document.waiting) {
+            document.write(&setting)?;
+        }
         return template::load_template(files, document, catalog);
     }
     preset::expand(&mut document, catalog)?;
+    let shared_fields = inside_defaults::apply_waiting(&mut document, catalog)?;
     let mut scenario = decode_valid(&mut document, catalog)?;
+    scenario.defaulted.extend(shared_fields);
     scenario.loaded_inputs = inputs::read_inputs(files, &document, &scenario)?;
     Ok(LoadedScenario::new(document, scenario))
 }
@@ -36,7 +44,7 @@ fn choose_point(document: &mut Document) -> Result<(), Errors> {
     fields.retain(|key, _| !SWEEP_FIELDS.contains(&key.as_str()));
     for WrittenField { field, target, .. } in document.varied.clone() {
         // Reading the document has applied a variant already.
-        if field.path != VARIANT && target.find(&document.value).is_none() {
+        if field.path != VARIANT && !document.has_value(&target) {
             let text = format!("{}={}", field.path, field.values[0]);
             document.apply(Setting::parse(&text)?)?;
         }

@@ -11,6 +11,8 @@ use serde_json::Value;
 
 use crate::catalog::{Catalog, ServiceEntry};
 use crate::decode::UnknownKey;
+use crate::document::Document;
+use crate::error::Errors;
 use crate::names::nearest;
 use crate::path::{Path, Segment};
 use crate::schema::SCENARIO;
@@ -26,8 +28,30 @@ struct Candidate<'a> {
     description: &'a str,
 }
 
+/// Improves the help about each unknown key of a document.
+pub(super) fn with_advice(errors: Errors, document: &Document, catalog: &Catalog) -> Errors {
+    errors.advise_on_keys(|path, key, help| {
+        let advice = advise(path, key, help, document.value(), catalog)?;
+        let is_in_workload =
+            advice.split('`').nth(1).is_some_and(|meant| meant.starts_with("workloads["));
+        Some(match workloads_to_copy(path, document).filter(|_| is_in_workload) {
+            Some(workloads) => {
+                format!("{advice} Start from the default, `\"workloads\": {workloads}`")
+            }
+            None => advice,
+        })
+    })
+}
+
+/// The default workloads, if the user has to write them out to move the key at `path` there. An
+/// entry with only that option might lack required ones. `vary` and `--set` keep the others.
+fn workloads_to_copy<'a>(path: &Path, document: &'a Document) -> Option<&'a Value> {
+    let is_written = document.origins.contains_key("workloads") || document.chooses(path);
+    document.value().get("workloads").filter(|_| !is_written)
+}
+
 /// The help for the unknown key at `path`, unless the present `help` is the best there is.
-pub(super) fn advise(
+fn advise(
     path: &Path,
     key: &UnknownKey,
     help: &str,
@@ -67,8 +91,12 @@ fn find_advice(
     // The nearer a setting is to the place of the key, and to the top, the likelier it was meant.
     candidates.sort_by_key(|one| (one.path.0.first() != path.0.first(), one.path.0.len()));
     let matching = |fits: &dyn Fn(&Candidate<'_>) -> bool| -> Vec<String> {
-        let found = candidates.iter().filter(|candidate| fits(candidate));
-        found.map(Candidate::to_string).collect()
+        let mut found = Vec::from_iter(candidates.iter().filter(|candidate| fits(candidate)));
+        let value = path.find(scenario);
+        if found.iter().any(|one| one.has_keys_of(value, &candidates)) {
+            found.retain(|one| one.has_keys_of(value, &candidates));
+        }
+        found.iter().map(|one| one.narrowed(value, &candidates).to_string()).collect()
     };
 
     // A similar key of the same object wins, unless the name of another setting is closer.
@@ -100,6 +128,23 @@ fn is_setting(path: &Path) -> bool {
 impl Candidate<'_> {
     fn name(&self) -> &str {
         self.path.last_key().unwrap_or_default()
+    }
+
+    /// Whether the written value is an object whose keys are all settings inside this one.
+    fn has_keys_of(&self, written: Option<&Value>, all: &[Self]) -> bool {
+        let is_inside = |key: &String| all.iter().any(|other| other.path == self.path.key(key));
+        written.and_then(Value::as_object).is_some_and(|fields| fields.keys().all(is_inside))
+    }
+
+    /// The setting inside this one that the written value names, so that `disk.latency` leads to
+    /// `hosts[0].disk.latency` and not only to `hosts[0].disk`.
+    fn narrowed<'s>(&'s self, written: Option<&Value>, all: &'s [Self]) -> &'s Self {
+        let fields = written.and_then(Value::as_object).filter(|fields| fields.len() == 1);
+        let Some((key, value)) = fields.and_then(|fields| fields.iter().next()) else {
+            return self;
+        };
+        let inner = all.iter().find(|other| other.path == self.path.key(key));
+        inner.map_or(self, |inner| inner.narrowed(Some(value), all))
     }
 
     /// Whether the path has all of these words, and its last word is among them. That holds for
@@ -158,7 +203,7 @@ fn candidates<'a>(scenario: &Value, catalog: &'a Catalog) -> Vec<Candidate<'a>> 
     for (key, field) in fields_of(&SCENARIO) {
         let path = Path::root().key(key);
         if let Some(entry) = field.get("items").filter(|_| SETTING_GROUPS.contains(&key)) {
-            add_fields(&path.index(0), entry, &mut found);
+            add_fields(&path.index(entry_for_all_hosts(&scenario[key])), entry, &mut found);
             continue;
         }
         found.push(Candidate { path: path.clone(), description: description_of(field) });
@@ -167,6 +212,13 @@ fn candidates<'a>(scenario: &Value, catalog: &'a Catalog) -> Vec<Candidate<'a>> 
         }
     }
     found
+}
+
+/// The position in `hosts` of the last entry that applies to all hosts, or else of a new one.
+fn entry_for_all_hosts(hosts: &Value) -> usize {
+    let entries = hosts.as_array().map_or(&[][..], Vec::as_slice);
+    let is_for_all = |entry: &Value| entry["select"].is_null() || entry["select"] == "all";
+    entries.iter().rposition(is_for_all).unwrap_or(entries.len())
 }
 
 /// Most workloads share options such as `clients`, so each name counts only once. The workloads

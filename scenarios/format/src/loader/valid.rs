@@ -10,11 +10,8 @@ use crate::validate::validate;
 
 /// Stages 2 and 3, for a document that leaves nothing to the seed.
 pub(super) fn decode_valid(document: &mut Document, catalog: &Catalog) -> Result<Scenario, Errors> {
-    decode_and_validate(document, catalog).map_err(|errors| {
-        errors.advise_on_keys(|path, key, help| {
-            unknown_keys::advise(path, key, help, document.value(), catalog)
-        })
-    })
+    decode_and_validate(document, catalog)
+        .map_err(|errors| unknown_keys::with_advice(errors, document, catalog))
 }
 
 fn decode_and_validate(document: &mut Document, catalog: &Catalog) -> Result<Scenario, Errors> {

@@ -43,6 +43,7 @@ pub fn failure(file: &mut Value, catalog: &Catalog) -> Vec<String> {
 /// Migrates a complete scenario that this commit has stored inside another file.
 pub fn recorded_scenario(scenario: &mut Value, commit: &str, catalog: &Catalog) {
     migrate_earlier(scenario, commit, catalog);
+    super::recorded_slowdowns(scenario);
 }
 
 /// Migrates a complete scenario. Returns its names and changes if it had the earlier spelling.

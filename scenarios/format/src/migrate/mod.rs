@@ -14,6 +14,7 @@
 //! study.rs     the earlier layout of studies
 //! rewrite.rs   visits each key and value, also those that `vary` and `variants` set
 //! names.rs     the old names, and their successors
+//! slow.rs      the `factor` of `slow`, which version 2 had too
 //! schema.rs    lets the JSON schema accept the old names and layouts
 //! failure.rs   failure files, and the entries of seedbed-regressions
 //! results.rs   results.jsonl and summary.json
@@ -28,9 +29,11 @@ mod results;
 mod rewrite;
 mod scenario;
 mod schema;
+mod slow;
 mod study;
 
 pub use self::failure::{failure, recorded_scenario};
 pub use self::results::{results_header, results_row, summary};
 pub(crate) use self::scenario::ScenarioMigration;
 pub(crate) use self::schema::{allow_earlier_studies, allow_old_names};
+pub use self::slow::{current_path, current_setting, recorded_slowdowns};

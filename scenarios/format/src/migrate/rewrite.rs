@@ -292,7 +292,7 @@ impl Rewriter<'_> {
     }
 }
 
-fn keys_of(segments: &[Segment]) -> Vec<&str> {
+pub(super) fn keys_of(segments: &[Segment]) -> Vec<&str> {
     let keys = segments.iter().filter_map(|segment| match segment {
         Segment::Key(key) => Some(key.as_str()),
         Segment::Index(_) => None,
@@ -301,7 +301,7 @@ fn keys_of(segments: &[Segment]) -> Vec<&str> {
 }
 
 /// Options and operations belong to a protocol, whose keys may look like those of a fault.
-fn is_in_fault(keys: &[&str]) -> bool {
+pub(super) fn is_in_fault(keys: &[&str]) -> bool {
     keys.first().is_some_and(|field| FAULT_FIELDS.contains(field))
         && !keys.iter().any(|key| ["params", "op", "ret"].contains(key))
 }

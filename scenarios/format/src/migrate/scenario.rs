@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::names::CurrentNames;
 use super::rewrite::Rewriter;
-use super::study;
+use super::{slow, study};
 use crate::catalog::Catalog;
 use crate::error::{ErrorKind, Errors};
 use crate::heading::{FORMAT_VERSION, stated_version};
@@ -36,11 +36,13 @@ impl ScenarioMigration {
         if version != Some(FORMAT_VERSION) {
             let log = &mut file.source.migration;
             if study::is_earlier_study(&file.value) {
-                let settings = study::change_layout(fields_of(&mut file.value), log);
+                let mut settings = study::change_layout(fields_of(&mut file.value), log);
+                slow::rename_in_study(&mut settings, log);
                 self.study = Some((self.versions.len(), settings));
             }
             rewrite_general_keys(&mut file.value, log);
         }
+        slow::rename_in_file(&mut file.value, &mut file.source.migration);
         self.versions.push(version);
         Ok(())
     }

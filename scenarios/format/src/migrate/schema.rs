@@ -5,6 +5,7 @@
 
 use serde_json::{Value, json};
 
+use super::slow;
 use super::study::PLOT_KEYS;
 use crate::schema::{allow_also, reference};
 
@@ -22,6 +23,8 @@ pub(crate) fn allow_old_names(root: &mut Value) {
         let fields = &mut definitions[name]["properties"];
         fields["step"] = renamed(&fields["handler_time"], "handler_time");
     }
+    let fields = &mut definitions["Slow"]["properties"];
+    fields[slow::OLD_KEY] = renamed(&fields[slow::NEW_KEY], slow::NEW_KEY);
     // Editors would suggest a `const`.
     let step = json!({ "type": "string", "pattern": "^step$" });
     allow_also(&mut definitions["CrashMoment"], deprecated(step, "Write `handler`."));

@@ -53,8 +53,11 @@ pub(super) fn check_fault(fault: &FaultSpec, at: &Cursor<'_>, place: FaultContex
         at.error_if(selectors.is_empty() && !fault.is_neutral(), "the list of hosts is empty");
     }
     let at = &at.key(fault.key());
-    if let Some(neutral) = fault.neutral_value() {
-        at.key(neutral.keys[0]).error_if(fault.optional().is_none(), neutral.message);
+    if let Some(neutral) = fault.neutral_value()
+        && fault.optional().is_none()
+    {
+        let help = "for a baseline, add `\"optional\": \"baseline\"`, or list this value in `vary`";
+        at.key(neutral.keys[0]).error_with_help(neutral.message, help);
     }
     match (fault.common(), place) {
         (Some(common), FaultContext::Placed) => {
@@ -150,12 +153,12 @@ fn check_partition_size(partition: &Partition, at: &Cursor<'_>) {
         let message = format!(
             "this partition needs at least {hosts_min} hosts, but the scenario has {hosts}"
         );
-        if form == "majorities_ring" {
-            let help = "with three hosts, use `bridge`";
-            at.error_with_help(message, help);
-        } else {
-            at.error(message);
-        }
+        let help = match hosts {
+            BRIDGE_HOSTS_MIN.. => "write `\"bridge\": \"random\"` instead, or add hosts",
+            HALVES_HOSTS_MIN => "write `\"halves\": true` instead, or add hosts",
+            _ => "add hosts in `nodes`",
+        };
+        at.error_with_help(message, help);
     }
 }
 
@@ -204,7 +207,7 @@ fn check_inline(common: &CommonFields<'_>, at: &Cursor<'_>) {
     ];
     for (key, _) in given.into_iter().filter(|(_, given)| *given) {
         let message = format!("`{key}` is not allowed in a step, which runs when it is reached");
-        at.key(key).key_error(message, Some("put a `wait` before it"));
+        at.key(key).key_error(message, Some("remove it, and put a `wait` before the step"));
     }
 }
 
@@ -300,8 +303,8 @@ fn check_overlap(groups: &[Targets], at: &Cursor<'_>) {
                     "`{name}` is already in group {earlier}; groups must not overlap"
                 ));
             };
-            // Each `random` is chosen independently, so it may repeat.
-            let is_drawn = *selector == Selector::Random;
+            // Each random choice avoids the earlier groups, so it may repeat.
+            let is_drawn = matches!(selector, Selector::Random | Selector::Several(..));
             if let Some(earlier) = group_of_name.insert(selector, number).filter(|_| !is_drawn) {
                 overlap(selector, earlier);
                 continue;

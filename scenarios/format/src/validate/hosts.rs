@@ -243,7 +243,7 @@ pub(super) fn static_hosts(selector: &Selector, at: &Cursor<'_>) -> Option<Vec<u
         Selector::Client(_)
         | Selector::HostName(_)
         | Selector::Random
-        | Selector::Several(_)
+        | Selector::Several(..)
         | Selector::Majority
         | Selector::Minority
         | Selector::Rest

@@ -374,9 +374,11 @@ fn check_selectors(step: &Step, scope: &Scope, outer: &Cursor<'_>) {
     let steps: Vec<_> = steps.collect();
     let own = outer.selectors().filter(|(_, at)| !steps.iter().any(|steps| steps.holds(&at.path)));
     for (selectors, at) in own {
-        at.error_if(selectors.is_empty(), "the list of hosts is empty");
+        // A fault may select no host as a baseline, and checks that itself.
+        let is_no_host = selectors.iter().all(Selector::is_no_host);
+        at.error_if(is_no_host && !matches!(step, Step::Fault(_)), "the list of hosts is empty");
         for (selector, at) in at.each(selectors) {
-            let Selector::Bound { name, .. } = selector else { continue };
+            let Selector::Bound { name, .. } = selector.without_count() else { continue };
             if scope.hosts.contains(name) || scope.submissions.contains(name) {
                 continue;
             }

@@ -84,7 +84,7 @@ pub(super) fn check(root: &Cursor<'_>) {
         let context = SelectorContext::of(&list.path);
         for (selector, at) in list.each(selectors) {
             let selector = &*at.scenario.with_host_id(selector);
-            if let Err((message, help)) = check_exists(selector, at.vocabulary) {
+            if let Err((message, help)) = check_exists(selector, context, at.vocabulary) {
                 at.note(Problem::value(&at.path, message).help(help));
             } else if let Some(message) = misplaced(context, selector, at.vocabulary) {
                 at.error(message);
@@ -96,7 +96,11 @@ pub(super) fn check(root: &Cursor<'_>) {
 /// An error message and its help.
 type SelectorError = (String, Option<String>);
 
-fn check_exists(selector: &Selector, vocabulary: &Vocabulary<'_>) -> Result<(), SelectorError> {
+fn check_exists(
+    selector: &Selector,
+    context: SelectorContext,
+    vocabulary: &Vocabulary<'_>,
+) -> Result<(), SelectorError> {
     let hosts = &vocabulary.hosts;
     // An empty host list is reported elsewhere.
     let is_missing = |number: u32| !hosts.is_empty() && !vocabulary.has_host(number);
@@ -124,7 +128,8 @@ fn check_exists(selector: &Selector, vocabulary: &Vocabulary<'_>) -> Result<(), 
             }
             Some(_) | None => Ok(()),
         },
-        Selector::Named { name, offset } => check_name(name, *offset, vocabulary),
+        Selector::Named { name, offset } => check_name(name, *offset, context, vocabulary),
+        Selector::Several(among, _) => check_exists(among, context, vocabulary),
         _ => Ok(()),
     }
 }
@@ -143,7 +148,12 @@ pub(super) fn describe_hosts(numbers: &[u32]) -> String {
 }
 
 /// Checks that a word is a host role, a zone, or a selector of the protocol.
-fn check_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<(), SelectorError> {
+fn check_name(
+    name: &str,
+    offset: u32,
+    context: SelectorContext,
+    vocabulary: &Vocabulary<'_>,
+) -> Result<(), SelectorError> {
     let is_set = vocabulary.has_host_role(name) || vocabulary.has_zone(name);
     if is_set && offset > 0 {
         let message = format!(
@@ -156,12 +166,26 @@ fn check_name(name: &str, offset: u32, vocabulary: &Vocabulary<'_>) -> Result<()
     }
     let Vocabulary { host_names, host_roles, zones, .. } = vocabulary;
     if host_names.iter().any(|host| host == name) {
-        return Err((format!("invalid selector `{name}+{offset}`: a host takes no offset"), None));
+        let message = format!("`{name}` is one host, so it takes no offset and no count");
+        return Err((message, Some(format!("write `{name}`"))));
     }
     let sets = host_names.iter().chain(host_roles).chain(zones).map(String::as_str);
     let own = vocabulary.selectors.iter().copied();
-    let valid: Vec<&str> =
+    let mut valid: Vec<&str> =
         own.chain(sets).chain(Selector::words().map(|word| -> &str { word })).collect();
+    valid.retain(|word| {
+        host_names.iter().any(|host| host == word)
+            || Selector::parse(word)
+                .is_ok_and(|word| misplaced(context, &word, vocabulary).is_none())
+    });
+    // The singular would be valid too, but it chooses only one host.
+    if let Some(one) = name.strip_suffix('s')
+        && vocabulary.selectors.contains(&one)
+        && valid.contains(&one)
+    {
+        let help = format!("write `{one}:100%` for all of them, or `{one}:2` for two");
+        return Err((format!("unknown selector `{name}`"), Some(help)));
+    }
     let is_typo = nearest(name, valid.iter().copied()).is_some();
     let help = match suggest(name, valid) {
         Some(help) if !is_typo => format!("{help}, or a host such as `n1`"),
@@ -187,7 +211,7 @@ fn misplaced(
         Selector::Named { name, .. } => vocabulary.has_host_role(name) || vocabulary.has_zone(name),
         Selector::Client(_) | Selector::Clients => place == SelectorContext::Links,
         Selector::Random
-        | Selector::Several(_)
+        | Selector::Several(..)
         | Selector::Majority
         | Selector::Minority
         | Selector::Rest
@@ -201,7 +225,7 @@ fn misplaced(
             Some(format!("`{selector}` cannot be in a zone: name hosts, host roles or clients"))
         }
         SelectorContext::Fault | SelectorContext::Group
-            if matches!(selector, Selector::Bound { .. }) =>
+            if matches!(selector.without_count(), Selector::Bound { .. }) =>
         {
             Some(format!("the variable `{selector}` can be used only in a script"))
         }

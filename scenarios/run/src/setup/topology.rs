@@ -103,7 +103,7 @@ impl Topology {
             },
             Selector::Named { .. }
             | Selector::Random
-            | Selector::Several(_)
+            | Selector::Several(..)
             | Selector::Majority
             | Selector::Minority
             | Selector::Rest

@@ -92,7 +92,7 @@ pub(super) fn crashed(case: &Case, group: &[&Host]) -> usize {
                 Selector::Hosts(first, last) => named.extend(*first..=*last),
                 Selector::Random | Selector::Bound { .. } => chosen += 1,
                 Selector::Named { name, .. } if name == "leader" => chosen += 1,
-                Selector::Several(SampleSize::Count(count)) => chosen += *count as usize,
+                Selector::Several(_, SampleSize::Count(count)) => chosen += *count as usize,
                 _ => chosen += group.len(),
             }
         }

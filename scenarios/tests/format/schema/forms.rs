@@ -57,6 +57,8 @@ fn both_accept_these_forms() {
         raft(json!({ "swarm": false, "hosts": [{ "select": "n1", "step": "1ms" }] })),
         with_fault(json!({ "crash": { "at": "1s", "select": "n1", "in": "step" } })),
         with_fault(json!({ "slow": { "at": "1s", "select": "n1", "step": "1ms" } })),
+        with_fault(json!({ "slow": { "at": "1s", "select": "follower:2", "factor": 0.5 } })),
+        raft(json!({ "hosts": [{ "disk": { "latency": "1ms" } }] })),
         json!({
             "scenario": "base.json",
             "set": { "nodes": 3 },

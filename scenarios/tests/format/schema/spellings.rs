@@ -82,7 +82,8 @@ fn shares() {
 #[test]
 fn selectors_and_comparisons() {
     let words = ["n1", "n1..n3", "_a-b/c.d", "zürich", "东京", "é٣", "30", "30%", "30 %"];
-    let selectors = texts(&[&["", "$", "host:", "random:"], &words, &["", "+1", "+01", " "]]);
+    let selectors =
+        texts(&[&["", "$", "host:", "random:"], &words, &["", "+1", "+01", " ", ":0", ":30 %"]]);
     check::<Selector>(&selectors, |text| json!({ "hosts": [{ "select": text }] }));
     let comparisons = texts(&[SPACES, &["<", ">=", "=", "==", "!="], SPACES, NUMBERS, SPACES]);
     check::<Comparison>(

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use seedbed_scenarios::format::{Errors, Setting, Study, VariedField};
+use seedbed_scenarios::format::{Errors, Setting, Study, VariedField, migrate};
 use seedbed_scenarios::harness::OpenScenario;
 use seedbed_scenarios::harness::testbed::fixed_values;
 use seedbed_scenarios::load::{ScenarioGrid, Unit, plan_units};
@@ -67,6 +67,12 @@ impl LoadedScenarios {
         vary: &[VariedField],
         limit: TimeLimit<'_>,
     ) -> Result<LoadedScenarios, CommandError> {
+        // A flag replaces the values that a file gives to the same path, however each spells it.
+        let settings = Vec::from_iter(settings.iter().map(migrate::current_setting));
+        let vary = &Vec::from_iter(vary.iter().map(|field| VariedField {
+            path: migrate::current_path(&field.path),
+            ..field.clone()
+        }));
         let found = find_files(testbed, console, &paths)?;
         let has_folder = found.iter().any(|file| !file.is_named);
 

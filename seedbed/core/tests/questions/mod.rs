@@ -41,7 +41,7 @@ fn a_protocol_and_a_fault_make_a_scenario() {
 fn the_default_heal_does_not_cure_a_straggler() {
     let folder = folder_with(
         r#"{ "protocol": "mapreduce",
-             "faults": [{ "slow": { "at": "0s", "select": "n2", "factor": 0.01 } }] }"#,
+             "faults": [{ "slow": { "at": "0s", "select": "n2", "speed": "1%" } }] }"#,
     );
     assert!(measure(folder.path(), "params.backup_after=null", "job_time_ns") > 100e9);
     assert!(measure(folder.path(), "params.backup_after=5s", "job_time_ns") < 50e9);
@@ -93,6 +93,17 @@ fn a_neutral_value_is_a_baseline_only_if_it_is_chosen() {
     assert!(baseline.contains("did not happen") && !paused.contains("did not"), "{text}");
     run(folder.path(), "run a.json", 3);
     run(folder.path(), "sweep a.json --vary faults[0].pause.at=1s,2s", 3);
+}
+
+#[test]
+fn a_flag_replaces_the_speeds_of_a_file_under_their_former_name_too() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "vary": { "faults[0].slow.factor": [0.5, 0.2, 0.1] },
+             "faults": [{ "slow": { "at": "1s", "select": "follower:2", "handler_time": "1ms" } }]
+           }"#,
+    );
+    let text = run(folder.path(), "sweep a.json --seeds 1 --vary faults[0].slow.factor=1,0.4", 0);
+    assert_eq!(table(&text).len(), 2 + 2, "{text}");
 }
 
 #[test]

@@ -104,7 +104,7 @@ impl Injection<'_> {
             }
             FaultSpec::Heal(f) => self.fire_heal(f, rng)?,
             FaultSpec::Unclog(f) => {
-                let (links, text) = resolver.clogged_links((&f.select, &f.from, &f.to))?;
+                let (links, text) = resolver.clogged_links(f.links())?;
                 self.fire_unclog(links, &text)
             }
             FaultSpec::ClockStep(f) => step_clocks(f.by.0, &resolver.hosts(&f.select)?, self.world),

@@ -111,6 +111,9 @@ impl FaultPlan {
 
     fn place(&mut self, fault_id: usize, fault: &FaultSpec, world: &mut World) {
         if let FaultSpec::Random(random) = fault {
+            if fault.is_neutral() {
+                return;
+            }
             let state = &mut self.faults[fault_id];
             return self.random.draw_all(
                 fault_id,

@@ -59,6 +59,11 @@ impl FaultState {
                 "generated no fault that took effect: add a workload, or events to `trigger.on`",
             ),
             FaultSpec::Random(_) if !took_effect => Some("generated no fault that took effect"),
+            FaultSpec::Slow(ref slow)
+                if self.attempts > 0 && !took_effect && slow.handler_time.0 == 0 =>
+            {
+                Some("never took effect: if handlers take no time, also set `handler_time`")
+            }
             _ if self.attempts > 0 && !took_effect => Some("never took effect"),
             _ => None,
         }

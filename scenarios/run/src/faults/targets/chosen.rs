@@ -122,8 +122,7 @@ pub(crate) fn on_links(body: &Value, links: &Links, members: &[NodeId]) -> Vec<V
         body["to"] = json!(to);
         body
     };
-    // An explicit fault covers only one direction of a host's links. Propose one fault per
-    // direction.
+    // So would `select`, and therefore each direction of a host's links gets its own proposal.
     match host_of(links, members).map(|host| host.to_string()) {
         Some(host) => vec![between(&host, "all"), between("all", &host)],
         None => vec![between("all", "all")],

@@ -99,9 +99,9 @@ pub(crate) fn target_pause(hosts: &[NodeId]) -> FaultTarget {
 }
 
 pub(crate) fn target_slow(hosts: &[NodeId], slow: &Slow) -> FaultTarget {
-    let cpu = cpu(Some(slow.factor), Some(slow.handler_time));
+    let cpu = cpu(Some(slow.speed), Some(slow.handler_time));
     let mut target = FaultTarget::of_hosts("slow", hosts, |host| KernelFault::Slow(host, cpu));
-    target.text.push_str(&format!(" to {}", slow.factor));
+    target.text.push_str(&format!(" to {}", slow.speed));
     if slow.handler_time > Nanos::ZERO {
         target.text.push_str(&format!(", {} per handler call", slow.handler_time));
     }

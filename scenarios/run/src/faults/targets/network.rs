@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use seedbed_format::{self as format, Bandwidth, Clog, MessageFault, Size, Targets, Throttle};
+use seedbed_format::{
+    self as format, Bandwidth, Clog, LinkChoice, MessageFault, Size, Targets, Throttle,
+};
 use seedbed_sim::control::{Capacity, KernelFault, Links, MessageRule, NodeSet, Shaping};
 use seedbed_sim::rng::Rng;
 use seedbed_sim::{NodeId, Probability};
@@ -28,13 +30,15 @@ impl Resolver<'_> {
         Some(hosts)
     }
 
-    /// Resolves and describes the links between the given senders and receivers. Both default to
+    /// Resolves and describes the chosen links. An end that the fault leaves open is any of the
     /// `endpoints`.
-    fn links(
-        &mut self,
-        (from, to): (Option<&Targets>, Option<&Targets>),
-        endpoints: &[NodeId],
-    ) -> Option<(Links, String)> {
+    fn links(&mut self, choice: LinkChoice<'_>, endpoints: &[NodeId]) -> Option<(Links, String)> {
+        let LinkChoice { select, from, to } = choice;
+        if let Some(select) = select {
+            let hosts = self.targets(select)?;
+            let text = format!("to and from {}", list(&hosts));
+            return Some((links_of(&hosts, &NodeSet::new(endpoints)), text));
+        }
         let mut end = |targets: Option<&Targets>| match targets {
             Some(targets) => self.targets(targets).map(|hosts| {
                 self.taken.extend(&hosts);
@@ -52,27 +56,22 @@ impl Resolver<'_> {
         Some((Links::between(&NodeSet::new(&senders), &NodeSet::new(&receivers)), text))
     }
 
-    /// Resolves the links of a clog. Uses all links of the hosts in `select` if that is set.
-    /// Otherwise uses `from` and `to`.
-    pub(crate) fn clogged_links(
-        &mut self,
-        (select, from, to): (&Option<Targets>, &Option<Targets>, &Option<Targets>),
-    ) -> Option<(Links, String)> {
+    /// Resolves the links of a clog, which spares the clients unless it names them.
+    pub(crate) fn clogged_links(&mut self, choice: LinkChoice<'_>) -> Option<(Links, String)> {
         let members = &self.topology.members;
-        let Some(select) = select else { return self.links((from.as_ref(), to.as_ref()), members) };
+        let Some(select) = choice.select else { return self.links(choice, members) };
         let hosts = self.targets(select)?;
         Some((links_of(&hosts, members), list(&hosts)))
     }
 
     pub(crate) fn target_clog(&mut self, clog: &Clog) -> Option<FaultTarget> {
-        let (links, text) = self.clogged_links((&clog.select, &clog.from, &clog.to))?;
+        let (links, text) = self.clogged_links(clog.links())?;
         Some(target_clog(links, &text))
     }
 
     pub(crate) fn target_shaping(&mut self, settings: ShapingSettings<'_>) -> Option<FaultTarget> {
         let ShapingSettings { shaping, traffic, details } = settings;
-        let ends = (traffic.from, traffic.to);
-        let (links, mut place) = self.links(ends, &self.topology.endpoints())?;
+        let (links, mut place) = self.links(traffic.links, &self.topology.endpoints())?;
         let kinds = kind_indices(traffic.kinds, self.world)?;
         if !kinds.is_empty() {
             place = format!("{place} (only {} messages)", traffic.kinds.join(", "));
@@ -92,8 +91,7 @@ impl Resolver<'_> {
     }
 
     pub(crate) fn target_bandwidth(&mut self, throttle: &Throttle) -> Option<FaultTarget> {
-        let ends = (throttle.from.as_ref(), throttle.to.as_ref());
-        let (links, place) = self.links(ends, &self.topology.endpoints())?;
+        let (links, place) = self.links(throttle.links(), &self.topology.endpoints())?;
         let limit = capacity(Capacity::default(), Some(throttle.rate), throttle.queue, None);
         Some(target_throttle(links, limit, &place))
     }

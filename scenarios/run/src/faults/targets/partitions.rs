@@ -62,7 +62,7 @@ impl Resolver<'_> {
                         continue;
                     }
                     let meant = self.selector(selector);
-                    if meant.is_empty() && !wants_rest {
+                    if meant.is_empty() && !wants_rest && !selector.is_no_host() {
                         return None;
                     }
                     found.extend(meant.into_iter().filter(|host| self.taken.insert(*host)));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_format::{Selector, Targets};
+use seedbed_format::{SampleSize, Selector, Targets};
 use seedbed_interface::Tolerance;
 use seedbed_sim::rng::Rng;
 use seedbed_sim::{NodeId, SimTime};
@@ -38,7 +38,7 @@ impl Resolver<'_> {
         let mut found = Vec::new();
         for selector in &targets.0 {
             let meant = self.selector(selector);
-            if meant.is_empty() && !matches!(selector, Selector::Rest) {
+            if meant.is_empty() && !matches!(selector, Selector::Rest) && !selector.is_no_host() {
                 return None;
             }
             found.extend(meant);
@@ -69,7 +69,7 @@ impl Resolver<'_> {
         }
         match selector {
             Selector::Random => self.draw(1),
-            Selector::Several(how_many) => self.draw(how_many.of(self.members().count())),
+            Selector::Several(among, size) => self.several(among, *size),
             Selector::Majority => self.draw(self.members().count() / 2 + 1),
             Selector::Minority => self.draw(self.members().count().saturating_sub(1) / 2),
             Selector::Rest => self.free(),
@@ -93,17 +93,32 @@ impl Resolver<'_> {
     pub(crate) fn pool(&mut self, targets: &Targets) -> Vec<NodeId> {
         let mut pool = Vec::new();
         for selector in &targets.0 {
-            let meant = match selector {
-                Selector::Named { name, offset: 0 } if self.topology.fixed(selector).is_none() => {
-                    self.world.select(name)
-                }
-                other => self.selector(other),
-            };
-            pool.extend(meant);
+            pool.extend(self.all_matches(selector));
         }
         pool.sort_unstable();
         pool.dedup();
         pool
+    }
+
+    fn all_matches(&mut self, selector: &Selector) -> Vec<NodeId> {
+        match selector {
+            Selector::Named { name, offset: 0 } if self.topology.fixed(selector).is_none() => {
+                self.world.select(name)
+            }
+            other => self.selector(other),
+        }
+    }
+
+    /// Chooses some of a selector's matches that are not in `taken`. If there are too few, the
+    /// result is empty, because a fault on two followers must not pass for one on three.
+    fn several(&mut self, among: &Selector, size: SampleSize) -> Vec<NodeId> {
+        if *among == Selector::Random {
+            return self.draw(size.of(self.members().count()));
+        }
+        let mut matches = self.all_matches(among);
+        let count = size.of(matches.len());
+        matches.retain(|host| !self.taken.contains(host));
+        if matches.len() < count { Vec::new() } else { draw_hosts(count, &matches, self.rng) }
     }
 
     fn stepped(&self, hosts: &[NodeId], offset: u32) -> Vec<NodeId> {

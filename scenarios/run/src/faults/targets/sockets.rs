@@ -27,7 +27,8 @@ pub(crate) fn target_dns_slow(hosts: &[NodeId], by: Nanos) -> FaultTarget {
 impl Resolver<'_> {
     pub(crate) fn target_reset(&mut self, reset: &Reset) -> Option<ResetTarget> {
         let mut ends = Vec::new();
-        for targets in [&reset.from, &reset.to] {
+        // A reset hits both directions, so `select` is just one end.
+        for targets in [reset.select.as_ref().or(reset.from.as_ref()), reset.to.as_ref()] {
             let Some(targets) = targets else {
                 let hosts = self.topology.hosts.iter().copied();
                 ends.push(hosts.filter(|host| self.world.incarnation(*host) > 0).collect());
