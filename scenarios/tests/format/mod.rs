@@ -15,9 +15,12 @@ mod robustness;
 mod scenario_page;
 pub(crate) mod schema;
 mod scripts;
+mod slow_hosts;
 mod steps_page;
+mod suggestions;
 mod units;
 mod unknown_keys;
+mod unmentioned;
 
 /// Compares a text with a committed file, whose path is relative to this package.
 fn assert_golden(file: &str, text: &str) {

@@ -40,6 +40,7 @@ mod quiet_periods;
 mod redirects;
 mod scripts;
 mod search;
+mod selectors;
 mod series;
 mod shortest;
 mod shrinking;
