@@ -48,7 +48,10 @@ its `params` name, and a server without a `client` gets none.
 The default heal comes after the last fault, once the protocol has had its time to recover, which is
 at least 10 s. MapReduce heals when its job is done, or after 10 minutes. If you measure
 `time_to_converge` and each fault has a `for`, the heal comes as soon as the last fault ends.
-Otherwise all points of a `vary` share the latest default end, and the largest default input.";
+Otherwise all points of a `vary` share the latest default end, and the largest default input.
+
+`vary` and `--set` also reach what the file leaves out. `workloads[0].kv.rate` changes the rate of
+the default workload, and `hosts[0].disk.latency` adds an entry for all hosts if `hosts` has none.";
 
 /// Links to the page that explains a definition.
 fn link(definition: &str) -> String {
