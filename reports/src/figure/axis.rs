@@ -7,6 +7,8 @@ pub struct Axis {
     pub label: String,
     /// The scale.
     pub scale: Scale,
+    /// Whether its values come from histograms, so that only their first digits are right.
+    pub is_rounded: bool,
 }
 
 /// The mapping from values to positions.
@@ -34,7 +36,11 @@ impl Axis {
     /// Creates an axis.
     #[must_use]
     pub fn new(label: impl Into<String>, scale: Scale) -> Axis {
-        Axis { label: label.into(), scale }
+        Axis { label: label.into(), scale, is_rounded: false }
+    }
+
+    pub(crate) fn rounded(self, is_rounded: bool) -> Axis {
+        Axis { is_rounded, ..self }
     }
 
     /// Whether the axis is categorical.

@@ -9,6 +9,8 @@
 //! | the y axis | a number, or a name; for a fault, the share of runs in which it was active |
 //! | `low`, `high` | the band, if any; an open end is empty |
 
+use seedbed_scenarios::util::histogram::ERROR_MAX;
+
 use super::{Axis, Figure};
 
 const IN_MEMORY: &str = "writing into memory cannot fail";
@@ -23,7 +25,10 @@ pub fn to_csv(figure: &Figure) -> String {
         for point in &curve.points {
             let (x, y) = (value(&figure.x, point.x), value(&figure.y, point.y));
             let (low, high) = point.band.unwrap_or((f64::NAN, f64::NAN));
-            push([curve.role.word(), &curve.name, &x, "", &y, &number(low), &number(high)]);
+            let is_rounded = figure.x.is_rounded || figure.y.is_rounded;
+            let [low, high] =
+                [low, high].map(|end| number(if is_rounded { vouched_digits(end) } else { end }));
+            push([curve.role.word(), &curve.name, &x, "", &y, &low, &high]);
         }
     }
     for lane in &figure.lanes {
@@ -52,12 +57,29 @@ fn inert(field: &str) -> String {
 
 fn value(axis: &Axis, value: f64) -> String {
     match axis.names() {
+        [] if axis.is_rounded => number(vouched_digits(value)),
         [] => number(value),
         names => names.get(value.max(0.0) as usize).cloned().unwrap_or_default(),
     }
 }
 
+/// Rounds the midpoint of a bucket, so that its error is less than one in the last digit.
+fn vouched_digits(value: f64) -> f64 {
+    let error = value * ERROR_MAX;
+    if error <= 0.0 || !error.is_finite() {
+        return value;
+    }
+    let dropped = (2.0 * error).log10().ceil();
+    let decimals = (value.log10().floor() - dropped) as usize;
+    format!("{value:.decimals$e}").parse().unwrap_or(value)
+}
+
 /// The shortest text that round-trips, or an empty field for a non-finite value.
 fn number(value: f64) -> String {
     if value.is_finite() { value.to_string() } else { String::new() }
+}
+
+#[test]
+fn a_value_from_a_histogram_keeps_only_the_digits_that_are_right() {
+    assert_eq!([49.938_431, 1.126_171, 0.0].map(vouched_digits), [50.0, 1.13, 0.0]);
 }

@@ -141,7 +141,7 @@ pub(super) fn against(
     let title = drawn.and_then(|drawn| drawn.title.clone());
     let title =
         title.unwrap_or(format!("{}, by {}", titles::title(quantity), context.field_title(path)));
-    let y = Axis::new(unit.label(&titles::label(quantity)), scale);
+    let y = Axis::new(unit.label(&titles::label(quantity)), scale).rounded(context.is_rounded());
     Figure {
         curves,
         moments: missing_points(context, quantity, path, statistic, &across),
@@ -184,7 +184,7 @@ pub(super) fn side_by_side(context: &PlotContext<'_>, quantity: &Quantity) -> Fi
         context.name(&format!("{}-compared", titles::file_name(quantity))),
         titles::title(quantity),
         Axis::new("", Scale::Names(labels)),
-        Axis::new(unit.label(&titles::label(quantity)), Scale::Auto),
+        Axis::new(unit.label(&titles::label(quantity)), Scale::Auto).rounded(context.is_rounded()),
     );
     let mut points = Vec::new();
     for (index, member) in context.members.iter().enumerate() {

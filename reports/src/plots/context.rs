@@ -400,6 +400,11 @@ impl<'a> PlotContext<'a> {
         main.iter().any(|measure| measure.is_cost() && measure.name == quantity.key())
     }
 
+    /// Whether some group has its values only in histograms.
+    pub(super) fn is_rounded(&self) -> bool {
+        self.members.iter().any(|member| member.group.is_rounded())
+    }
+
     /// The description of a measure as a sentence. Empty if the results have none.
     pub(super) fn meaning(&self, quantity: &Quantity) -> String {
         if quantity.key() == BYTES_SENT {

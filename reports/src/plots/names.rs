@@ -1,6 +1,7 @@
 //! Names the paths of varied fields: briefly for files, and in words for people.
 
 use seedbed_scenarios::VecMap;
+use seedbed_scenarios::format::migrate;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
@@ -31,16 +32,18 @@ impl Names {
 
 /// `faults[0].partition.for` becomes `partition duration`.
 fn words_of(path: &str) -> String {
+    let path = migrate::current_path(path);
     let keys: Vec<&str> = path.split('.').map(|key| key.split('[').next().unwrap_or(key)).collect();
     let words = match keys[..] {
         ["nodes"] => "hosts".to_owned(),
         ["nodes", role] => format!("{role} hosts"),
-        ["faults", "slow", "factor"] => "relative speed of the slow hosts".to_owned(),
+        ["faults", "slow", "speed"] => "relative speed of the slow hosts".to_owned(),
         ["faults", "slow", "select"] => "slow hosts".to_owned(),
         ["faults", kind, "at"] => format!("time of the {kind}"),
         ["faults", kind, "for"] => format!("{kind} duration"),
         ["faults", kind, "by"] => format!("amount of the {kind}"),
-        ["faults", kind, "select" | "isolate"] => format!("target of the {kind}"),
+        ["faults", kind, "from"] => format!("source of the {kind}"),
+        ["faults", kind, "select" | "isolate" | "to"] => format!("target of the {kind}"),
         [.., owner, "every"] => format!("{owner} interval"),
         ["workloads", _, "rate"] => "rate of operations".to_owned(),
         ["inputs", _, key] => format!("input {key}"),

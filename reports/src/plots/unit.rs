@@ -101,6 +101,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn every_printed_digit_is_right() {
+        assert_eq!(format_value("latency_ns", 50.056e6), "50.1 ms");
+        assert_eq!(format_value("latency_ns", 999.7e6), "1 s");
+        assert_eq!(format_value("messages", 12_345.0), "12345");
+        assert_eq!(format_range("latency_ns", (112.1e6, 112.4e6)), "112 ms");
+        assert_eq!(format_range("latency_ns", (49.81e6, 50.07e6)), "49.8 ms to 50.1 ms");
+    }
+
+    #[test]
     fn values_of_one_unit_are_numbers() {
         let parse = |list: Value| {
             let items = list.as_array().cloned().unwrap_or_default();

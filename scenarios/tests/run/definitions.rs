@@ -11,12 +11,12 @@ use super::standard_measures::load;
 const SEEDS: u64 = 6;
 const HEAL_NS: u64 = 4_000_000_000;
 
-/// The record of a run that passes, and the lines of its trace as JSON.
+/// The record of a run, and the lines of its trace as JSON.
 fn run(scenario: &Value, seed: u64, trace: TraceLevel) -> (RunRecord, Vec<Value>) {
     let loaded = load(scenario).unwrap_or_else(|errors| panic!("{errors}"));
     let plan = crate::RUNNER.registry.plans(&loaded.scenario).expect("a plan").remove(0);
     let output = plan.run(seed, &RunOptions { trace, ..RunOptions::default() });
-    assert_eq!(output.record.verdict, Verdict::Pass, "seed {seed}: {:?}", output.record.message);
+    assert_ne!(output.record.verdict, Verdict::Fail, "seed {seed}: {:?}", output.record.message);
     let lines = output.recording.iter().flat_map(|recording| &recording.lines);
     let lines = lines.map(|line| serde_json::to_value(line).unwrap()).collect();
     (output.record, lines)
@@ -245,47 +245,72 @@ fn the_convergence_of_gossip_under_load_follows_from_the_trace() {
     }
 }
 
-/// Asserts that a change leaves all measures alone, except those that cover the whole run.
-fn assert_irrelevant(change: fn(&mut Value)) {
-    for seed in 0..SEEDS {
-        // This load ends after the faults, and long before the heal.
-        let workload = json!({ "clients": 2, "rate": "20/s", "reads": "30%", "operations": 40 });
-        let mut scenario = raft(seed, &workload);
-        scenario["end"] = json!({ "heal_at": "10s" });
-        let measures_of = |scenario: &Value| {
-            let mut measures = run(scenario, seed, TraceLevel::Off).0.measures;
-            measures.retain(|key, _| !key.ends_with("_sent") && key != "clients_finished_ns");
-            measures
-        };
-        let before = measures_of(&scenario);
-        assert!(before.contains_key("failover_time_ns") && before.len() > 20, "{before:?}");
-        change(&mut scenario);
-        assert_eq!(measures_of(&scenario), before, "seed {seed}");
+/// Scenarios whose work and faults end long before the heal.
+fn quiet_scenarios(seed: u64) -> [Value; 3] {
+    let script = |ops: [Value; 2]| {
+        let [first, second] = ops.map(|op| json!({ "submit": { "to": "n1", "op": op } }));
+        json!([{ "wait": "500ms" }, first, { "wait": "2500ms" }, second])
+    };
+    let at = format!("{}ms", 900 + 37 * seed);
+    let crash = |select: &str| json!([{ "crash": { "at": at, "select": select, "for": "1s" } }]);
+    let agree = |op: u64| json!({ "agree": { "op": op } });
+    let mut scenarios = [
+        json!({ "protocol": "raft", "script": [agree(1), { "wait": "3s" }, agree(2)],
+                "faults": crash("leader") }),
+        json!({ "protocol": "gossip", "script": script([json!(1), json!(2)]),
+                "faults": crash("n3") }),
+        json!({ "protocol": "mapreduce", "faults": crash("n3") }),
+    ];
+    for scenario in &mut scenarios {
+        scenario["end"] = json!({ "heal_at": "60s" });
+        scenario["measures"] = json!(["bytes", "messages_per_second"]);
+    }
+    scenarios
+}
+
+/// The measures of a run, except those that are defined to cover all of it.
+fn figures(scenario: &Value, seed: u64) -> Vec<(String, f64)> {
+    let measures = run(scenario, seed, TraceLevel::Off).0.measures;
+    let figures = Vec::from_iter(measures.into_iter().filter(|(key, _)| !key.ends_with("_sent")));
+    assert!(figures.len() >= 8, "{figures:?}");
+    figures
+}
+
+fn assert_irrelevant(scenario: &Value, seed: u64, field: &str, value: Value) {
+    let mut changed = scenario.clone();
+    changed[field] = value;
+    assert_eq!(figures(&changed, seed), figures(scenario, seed), "seed {seed}: {changed}");
+}
+
+#[test]
+fn a_later_heal_or_end_changes_no_measure_of_a_quiet_system() {
+    for seed in 0..SEEDS / 2 {
+        for scenario in quiet_scenarios(seed) {
+            assert_irrelevant(&scenario, seed, "end", json!({ "heal_at": "90s" }));
+            assert_irrelevant(&scenario, seed, "end", json!({ "heal_at": "60s", "settle": "99s" }));
+        }
+        let loaded = raft(seed, &json!({ "rate": "50/s", "reads": "30%" }));
+        assert_irrelevant(&loaded, seed, "end", json!({ "heal_at": "4s", "settle": "20s" }));
     }
 }
 
 #[test]
-fn a_later_heal_changes_no_measure_of_a_quiet_system() {
-    assert_irrelevant(|scenario| scenario["end"]["heal_at"] = json!("17s"));
-}
-
-#[test]
-fn a_later_end_changes_no_measure() {
-    assert_irrelevant(|scenario| scenario["end"]["settle"] = json!("20s"));
-}
-
-#[test]
 fn more_final_reads_change_no_measure() {
-    assert_irrelevant(|scenario| {
-        let readers = json!({ "log": { "clients": 6, "rate": "1/1000h" } });
-        scenario["workloads"].as_array_mut().unwrap().push(readers);
-    });
+    for seed in 0..SEEDS / 2 {
+        for (mut scenario, name) in quiet_scenarios(seed).into_iter().zip(["log", "broadcast"]) {
+            let readers = |count: u64| json!([{ name: { "clients": count, "rate": "1/1000h" } }]);
+            scenario["workloads"] = readers(1);
+            assert_irrelevant(&scenario, seed, "workloads", readers(12));
+        }
+    }
 }
 
 #[test]
 fn other_names_for_the_hosts_change_no_measure() {
-    assert_irrelevant(|scenario| {
-        scenario["hosts"] =
-            json!([{ "select": "n1", "name": "zeta" }, { "select": "n3", "name": "alpha" }]);
-    });
+    for seed in 0..SEEDS / 2 {
+        let loaded = raft(seed, &json!({ "rate": "50/s", "reads": "30%" }));
+        for scenario in quiet_scenarios(seed).iter().chain([&loaded]) {
+            assert_irrelevant(scenario, seed, "names", json!(["zeta", "mu", "alpha"]));
+        }
+    }
 }

@@ -41,7 +41,7 @@ fn a_protocol_and_a_fault_make_a_scenario() {
 fn the_default_heal_does_not_cure_a_straggler() {
     let folder = folder_with(
         r#"{ "protocol": "mapreduce",
-             "faults": [{ "slow": { "at": "0s", "select": "n2", "factor": 0.01 } }] }"#,
+             "faults": [{ "slow": { "at": "0s", "select": "n2", "speed": "1%" } }] }"#,
     );
     assert!(measure(folder.path(), "params.backup_after=null", "job_time_ns") > 100e9);
     assert!(measure(folder.path(), "params.backup_after=5s", "job_time_ns") < 50e9);
@@ -55,6 +55,42 @@ fn a_time_after_the_heal_counts_from_the_end_of_the_last_fault() {
     );
     assert!(run(folder.path(), "validate a.json --print", 0).contains(r#""heal_at": "3s""#));
     assert!(measure(folder.path(), "nodes=10", "time_to_converge_ns") > 0.0);
+}
+
+#[test]
+fn the_terminal_the_page_the_csv_files_and_compare_agree_also_after_a_merge() {
+    let folder = folder_with(r#"{ "protocol": "gossip", "measures": ["spread_time", "messages"] }"#);
+    let run = |command: &str| run(folder.path(), command, 0);
+    let whole = run("sweep a.json --seeds 8 --out whole");
+    run("sweep a.json --seeds 8 --shard 1/2 --out one");
+    run("sweep a.json --seeds 8 --shard 2/2 --out two");
+    let merged = run("merge one two --out merged");
+    let compared = run("compare whole merged");
+    run("report merged --plots plots");
+    let page = fs::read_to_string(folder.path().join("merged/index.html")).unwrap();
+
+    let rows = fs::read_to_string(folder.path().join("whole/results.jsonl")).unwrap();
+    let rows = rows.lines().skip(1).map(|row| row.parse::<serde_json::Value>().unwrap());
+    let (mut times, mut counts) = (Vec::new(), Vec::new());
+    for row in rows {
+        let spreads = row["occurrences"]["spread_time_ns"].as_array().unwrap();
+        times.extend(spreads.iter().map(|time| time.as_f64().unwrap() / 1e6));
+        counts.push(row["measures"]["messages"].as_f64().unwrap());
+    }
+    let [time, count] = [times, counts].map(|mut values| {
+        values.sort_by(f64::total_cmp);
+        values[values.len().div_ceil(2) - 1]
+    });
+    for (name, median) in [("spread_time", format!("{time:.0} ms")), ("messages", count.to_string())] {
+        for text in [&whole, &merged, &compared] {
+            let row = text.lines().find(|line| line.trim_start().starts_with(&format!("{name} ")));
+            let values = row.unwrap().trim_start()[name.len()..].trim_start();
+            assert!(values.starts_with(&format!("{median} ")), "{median}: {text}");
+        }
+        assert!(page.contains(&format!("<td>{median}<")), "{median}");
+    }
+    let kinds = fs::read_to_string(folder.path().join("plots/messages-by-kind.csv")).unwrap();
+    assert!(kinds.contains(&format!(",{count},")), "{kinds}");
 }
 
 #[test]
@@ -93,6 +129,17 @@ fn a_neutral_value_is_a_baseline_only_if_it_is_chosen() {
     assert!(baseline.contains("did not happen") && !paused.contains("did not"), "{text}");
     run(folder.path(), "run a.json", 3);
     run(folder.path(), "sweep a.json --vary faults[0].pause.at=1s,2s", 3);
+}
+
+#[test]
+fn a_flag_replaces_the_speeds_of_a_file_under_their_former_name_too() {
+    let folder = folder_with(
+        r#"{ "protocol": "raft", "vary": { "faults[0].slow.factor": [0.5, 0.2, 0.1] },
+             "faults": [{ "slow": { "at": "1s", "select": "follower:2", "handler_time": "1ms" } }]
+           }"#,
+    );
+    let text = run(folder.path(), "sweep a.json --seeds 1 --vary faults[0].slow.factor=1,0.4", 0);
+    assert_eq!(table(&text).len(), 2 + 2, "{text}");
 }
 
 #[test]
