@@ -22,7 +22,7 @@ mod set_full;
 pub use bank::{BankOp, BankReport, BankRet, BankRules, bank};
 pub use mutual_exclusion::{CrashedHolders, LockReport, mutual_exclusion};
 pub use quantiles::Quantiles;
-pub use set_full::{SetReport, StaleReads, set_full};
+pub use set_full::{SetReport, StableLatency, StaleReads, set_full, stable_latencies};
 
 use serde::{Deserialize, Serialize};
 

@@ -91,11 +91,40 @@ struct SetRead<'a, V> {
     members: &'a [V],
 }
 
+/// How long a stable or lost element was missing from reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StableLatency {
+    /// When the element became known.
+    pub known_ns: u64,
+    /// The time from then to the last read that misses it, or `None` if the element is lost.
+    pub latency_ns: Option<u64>,
+}
+
+#[derive(Default)]
+struct ElementLatencies {
+    stable: Vec<StableLatency>,
+    lost_ns: Vec<u64>,
+}
+
 /// Classifies each element of a set with adds and full reads.
 pub fn set_full<V: Eq + Hash + fmt::Debug>(
     history: &History<SetOp<V>, SetRet<V>>,
     stale_reads: StaleReads,
 ) -> Scan<SetReport> {
+    classify(history, stale_reads).0
+}
+
+/// The stable latency of each element that [`set_full`] finds stable or lost.
+pub fn stable_latencies<V: Eq + Hash + fmt::Debug>(
+    history: &History<SetOp<V>, SetRet<V>>,
+) -> Vec<StableLatency> {
+    classify(history, StaleReads::Allowed).1
+}
+
+fn classify<V: Eq + Hash + fmt::Debug>(
+    history: &History<SetOp<V>, SetRet<V>>,
+    stale_reads: StaleReads,
+) -> (Scan<SetReport>, Vec<StableLatency>) {
     let mut names: Interner<&V> = Interner::default();
     let mut elements: Vec<Element> = Vec::new();
     let mut reads: Vec<SetRead<'_, V>> = Vec::new();
@@ -138,17 +167,18 @@ pub fn set_full<V: Eq + Hash + fmt::Debug>(
     reads.sort_by_key(|read| read.invoked_ns);
     scan_reads(&reads, &mut names, &mut elements);
     report.reads = super::count(reads.len());
-    let mut latencies = (Vec::new(), Vec::new());
+    let mut latencies = ElementLatencies::default();
     for (number, element) in (0..).zip(&elements) {
         let name = *names.value(number);
         judge(element, name, &reads, stale_reads, (&mut report, &mut findings), &mut latencies);
     }
-    report.stable_latency = Quantiles::of(latencies.0);
-    report.lost_latency = Quantiles::of(latencies.1);
+    let finished = latencies.stable.iter().filter_map(|element| element.latency_ns);
+    report.stable_latency = Quantiles::of(finished.collect());
+    report.lost_latency = Quantiles::of(latencies.lost_ns);
     if report.stable == 0 {
         findings.unknown("set-full: no element was read");
     }
-    Scan { verdict: findings.verdict, report }
+    (Scan { verdict: findings.verdict, report }, latencies.stable)
 }
 
 fn element_of(number: u32, elements: &mut Vec<Element>) -> &mut Element {
@@ -204,7 +234,7 @@ fn judge<V: fmt::Debug>(
     reads: &[SetRead<'_, V>],
     stale_reads: StaleReads,
     (report, findings): (&mut SetReport, &mut VerdictBuilder<'_>),
-    latencies: &mut (Vec<u64>, Vec<u64>),
+    latencies: &mut ElementLatencies,
 ) {
     let present = element.present.map(|rank| &reads[rank]);
     let Some(add) = element.add else {
@@ -244,7 +274,8 @@ fn judge<V: fmt::Debug>(
     match absent.filter(|absent| absent.invoked_ns > known_ns) {
         Some(absent) if present_ns.is_none_or(|present_ns| present_ns < absent.invoked_ns) => {
             report.lost += 1;
-            latencies.1.push(present_ns.unwrap_or(0).saturating_sub(known_ns));
+            latencies.stable.push(StableLatency { known_ns, latency_ns: None });
+            latencies.lost_ns.push(present_ns.unwrap_or(0).saturating_sub(known_ns));
             findings.fail("kept", [add, known_by, absent.id], || {
                 format!("{name:?} was in the set and was then lost")
             });
@@ -253,7 +284,8 @@ fn judge<V: fmt::Debug>(
             report.stable += 1;
             report.stale += 1;
             report.recovered += u64::from(!element.is_acknowledged);
-            latencies.0.push(absent.invoked_ns - known_ns);
+            let latency_ns = Some(absent.invoked_ns - known_ns);
+            latencies.stable.push(StableLatency { known_ns, latency_ns });
             match stale_reads {
                 StaleReads::Allowed => {}
                 StaleReads::Forbidden => findings.fail("fresh", [add, known_by, absent.id], || {
@@ -264,7 +296,7 @@ fn judge<V: fmt::Debug>(
         None if present.is_some() => {
             report.stable += 1;
             report.recovered += u64::from(!element.is_acknowledged);
-            latencies.0.push(0);
+            latencies.stable.push(StableLatency { known_ns, latency_ns: Some(0) });
         }
         None => report.never_read += 1,
     }

@@ -282,6 +282,10 @@ impl<N: Node<Service: Service<Item = RaftEvent>>> Measure<N> for LogLength {
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
         self.0.values().max().map(|length| *length as f64)
     }
+
+    fn absence(&self) -> &'static str {
+        "no server reported its state"
+    }
 }
 
 /// The measure `apply_lag`. It shows whether servers use snapshots, and reads no report.
@@ -316,6 +320,10 @@ impl<N: Node<Service = CommandLog>> Measure<N> for ApplyLag {
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
         self.lag_max.map(|lag| lag as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        "no server applied a command"
     }
 }
 

@@ -103,8 +103,16 @@ impl Measure<Gossip> for RumorMeasure {
                 let sent = &run.messages.by_kind;
                 (sent[RUMORS_KIND] as f64 - sent[REFUSED_KIND] as f64) / hosts
             }
+            RumorMetric::LastDelay if spread.reached.count() <= 1 => return None,
             RumorMetric::LastDelay => spread.last_delay.as_nanos() as f64,
         })
+    }
+
+    fn absence(&self) -> &'static str {
+        match self.spread {
+            Some(_) => "the first value reached no other host",
+            None => "no value was published",
+        }
     }
 }
 
@@ -141,6 +149,10 @@ impl Measure<Gossip> for DistanceMeasure {
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, Gossip>) -> Option<f64> {
         (self.messages > 0).then(|| self.total_distance as f64 / self.messages as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        "no member sent a message to another"
     }
 }
 

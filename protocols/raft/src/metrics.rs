@@ -192,6 +192,10 @@ impl Measure<Raft> for FirstElections {
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, Raft>) -> Option<f64> {
         (self.decided > 0).then(|| self.split as f64 / self.decided as f64)
     }
+
+    fn absence(&self) -> &'static str {
+        "no leader was elected after a leader crashed"
+    }
 }
 
 /// The size of the logs in memory, which snapshots bound (section 7).
@@ -216,5 +220,9 @@ impl Measure<Raft> for LogEntries {
     fn value(&self, _: &RunTotals<'_>, world: &View<'_, Raft>) -> Option<f64> {
         let longest = world.all_nodes().map(|(_, node)| node.log().entries().len()).max()?;
         Some(longest as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        "no host was running at the end"
     }
 }

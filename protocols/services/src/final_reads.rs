@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use seedbed_checkers::scans::{SetReport, StaleReads, set_full};
+use seedbed_checkers::scans::stable_latencies;
 use seedbed_checkers::{Explanation, History, OperationId, Outcome, SetOp, SetRet, Verdict};
 use seedbed_common::parts::key_cursor::KeyCursor;
 use seedbed_common::{HistoryMeasure, HistoryRecord, TestableService, translate_history};
@@ -12,29 +12,42 @@ use seedbed_sim::{ClientRecord, OpId, VecMap, VecSet};
 pub fn latency_measures<S: TestableService>(
     final_reads: fn(&[HistoryRecord<S>]) -> FinalReads,
 ) -> Vec<HistoryMeasure<S>> {
-    let measure = |name, about, number: fn(&SetReport) -> u64| {
-        HistoryMeasure::new(name, about, move |records| {
-            let report = final_reads(records).report();
-            (report.stable > 0).then(|| number(&report) as f64)
-        })
-    };
+    let stale = "the number of values that a read missed after they were known to exist";
+    let median = "the median time until a known value appears in all reads";
+    let longest = "the longest time until a known value appears in all reads";
     vec![
-        measure(
-            "stale_values",
-            "the number of values that a read missed after they were known to exist",
-            |report| report.stale,
-        ),
-        measure(
-            "stable_p50_ns",
-            "the median time until a known value appears in all reads",
-            |report| report.stable_latency.p50_ns,
-        ),
-        measure(
-            "stable_max_ns",
-            "the longest time until a known value appears in all reads",
-            |report| report.stable_latency.greatest_ns,
-        ),
+        of_latencies("stale_values", stale, final_reads, |times_ns| {
+            times_ns.iter().filter(|time_ns| **time_ns > 0.0).count() as f64
+        }),
+        latency_percentile("stable_p50_ns", median, final_reads, 50),
+        latency_percentile("stable_max_ns", longest, final_reads, 100),
     ]
+}
+
+/// Measures a percentile of the stable latencies, by the nearest rank. `percent` is 1 to 100.
+pub fn latency_percentile<S: TestableService>(
+    name: &'static str,
+    about: &'static str,
+    final_reads: fn(&[HistoryRecord<S>]) -> FinalReads,
+    percent: usize,
+) -> HistoryMeasure<S> {
+    of_latencies(name, about, final_reads, move |times_ns| {
+        times_ns[(times_ns.len() * percent).div_ceil(100) - 1]
+    })
+}
+
+/// `summarize` receives the sorted stable latencies, of which there is at least one.
+fn of_latencies<S: TestableService>(
+    name: &'static str,
+    about: &'static str,
+    final_reads: fn(&[HistoryRecord<S>]) -> FinalReads,
+    summarize: impl Fn(&[f64]) -> f64 + 'static,
+) -> HistoryMeasure<S> {
+    let measure = HistoryMeasure::<S>::new(name, about, move |records| {
+        let times_ns = final_reads(records).stable_times_ns();
+        (!times_ns.is_empty()).then(|| summarize(&times_ns))
+    });
+    measure.absent_because("no client read after a value was added, apart from the final reads")
 }
 
 fn set_of(members: &[u64]) -> VecSet<u64> {
@@ -71,9 +84,24 @@ impl FinalReads {
         FinalReads { history, ids }
     }
 
-    /// The statistics of Jepsen's checker `set-full`.
-    pub fn report(&self) -> SetReport {
-        set_full(&self.history, StaleReads::Allowed).report
+    /// The stable latencies of Jepsen's checker `set-full`, sorted. A lost value's is infinite.
+    /// Values that only the final reads followed are left out, because those reads come so late
+    /// that any latency would look like 0.
+    fn stable_times_ns(&self) -> Vec<f64> {
+        let mut last_read_ns = 0;
+        for (id, operation) in self.history.iter() {
+            let is_read = matches!(operation.outcome, Outcome::Ok(SetRet::Members(_)));
+            if is_read && !self.ids.contains(&id) {
+                last_read_ns = operation.invoked_ns.max(last_read_ns);
+            }
+        }
+        let mut times_ns: Vec<f64> = stable_latencies(&self.history)
+            .into_iter()
+            .filter(|value| value.known_ns < last_read_ns)
+            .map(|value| value.latency_ns.map_or(f64::INFINITY, |time_ns| time_ns as f64))
+            .collect();
+        times_ns.sort_by(f64::total_cmp);
+        times_ns
     }
 
     /// The successful final reads and their results.

@@ -348,7 +348,10 @@ impl<P: Programs> TestableService for Jobs<P> {
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
         let about = "the time from the submission of the slowest job until its client saw it end";
-        vec![HistoryMeasure::new("job_time_ns", about, slowest::<P>)]
+        vec![
+            HistoryMeasure::<Self>::new("job_time_ns", about, slowest::<P>)
+                .absent_because("no job was submitted"),
+        ]
     }
 
     fn parse_op(value: &Value) -> Result<JobOp, OptionsError> {

@@ -1,5 +1,6 @@
 //! Scenario runs. Most use `tick`, a protocol that is simple enough to predict exactly.
 
+mod absent_measures;
 mod availability;
 mod backlogs;
 mod boundaries;

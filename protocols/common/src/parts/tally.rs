@@ -2,6 +2,7 @@
 
 use seedbed_sim::{Node, Observation, View, Watch};
 
+use crate::protocol::measure::NOTHING_HAPPENED;
 use crate::{Measure, RunTotals};
 
 /// A measure as a function of a tally `T`.
@@ -10,12 +11,19 @@ pub struct Formula<T> {
     name: &'static str,
     about: &'static str,
     value: fn(&T) -> Option<f64>,
+    absence: &'static str,
 }
 
 impl<T> Formula<T> {
     /// Creates a formula. The arguments correspond to the methods of [`Measure`].
     pub fn new(name: &'static str, about: &'static str, value: fn(&T) -> Option<f64>) -> Self {
-        Formula { name, about, value }
+        Formula { name, about, value, absence: NOTHING_HAPPENED }
+    }
+
+    /// Says why the formula can have no value. See [`Measure::absence`].
+    #[must_use]
+    pub fn absent_because(self, absence: &'static str) -> Self {
+        Formula { absence, ..self }
     }
 }
 
@@ -58,5 +66,9 @@ impl<N: Node, T> Measure<N> for Tallied<N, T> {
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, N>) -> Option<f64> {
         (self.formula.value)(&self.tally)
+    }
+
+    fn absence(&self) -> &'static str {
+        self.formula.absence
     }
 }

@@ -89,6 +89,34 @@ impl ServiceTally {
         }
     }
 
+    /// Whether a tablet still belongs to a server that has failed.
+    fn has_open_recovery(&self) -> bool {
+        let mut servers = self.tablets.rows().filter_map(|row| row.server);
+        servers.any(|server| self.failed_at.contains_key(&server))
+    }
+
+    fn longest_unserved_ns(&self) -> Option<f64> {
+        if self.has_open_recovery() {
+            return Some(f64::INFINITY);
+        }
+        self.recoveries.iter().max().map(|time| time.as_nanos() as f64)
+    }
+
+    fn mean_unserved_ns(&self) -> Option<f64> {
+        if self.has_open_recovery() {
+            return Some(f64::INFINITY);
+        }
+        let total = self.recoveries.iter().sum::<Duration>().as_nanos() as f64;
+        (!self.recoveries.is_empty()).then(|| total / self.recoveries.len() as f64)
+    }
+
+    fn longest_move_ns(&self) -> Option<f64> {
+        if !self.stopped_at.is_empty() {
+            return Some(f64::INFINITY);
+        }
+        self.longest_move.map(|time| time.as_nanos() as f64)
+    }
+
     /// It counts the second half of the operations. The first half includes the routers' lookups.
     fn steady_rate_per_server(&self) -> Option<f64> {
         let steady = &self.operation_ends[self.operation_ends.len() / 2..];
@@ -106,34 +134,36 @@ pub(crate) fn all() -> Vec<Box<dyn Measure<Bigtable>>> {
         Formula::new(
             "longest_unserved_ns",
             "the longest time from a server's failure to a tablet's load",
-            |tally| tally.recoveries.iter().max().map(|time| time.as_nanos() as f64),
-        ),
+            ServiceTally::longest_unserved_ns,
+        )
+        .absent_because("no server with a tablet failed"),
         Formula::new(
             "mean_unserved_ns",
-            "the same time, as a mean over the recovered tablets",
-            |tally| {
-                let total = tally.recoveries.iter().sum::<Duration>().as_nanos() as f64;
-                (!tally.recoveries.is_empty()).then(|| total / tally.recoveries.len() as f64)
-            },
-        ),
+            "the mean time from a server's failure to a tablet's load",
+            ServiceTally::mean_unserved_ns,
+        )
+        .absent_because("no server with a tablet failed"),
         Formula::new(
             "longest_move_ns",
             "the longest time for which a move has left a tablet unserved",
-            |tally| tally.longest_move.map(|time| time.as_nanos() as f64),
-        ),
-        Formula::new(
+            ServiceTally::longest_move_ns,
+        )
+        .absent_because("no tablet moved"),
+        Formula::<ServiceTally>::new(
             "lookup_round_trips",
             "the most round trips that an operation took to find its tablet",
             |tally| tally.most_trips.map(f64::from),
-        ),
+        )
+        .absent_because("no operation found its tablet"),
         Formula::new("block_reads", "the reads of SSTable blocks from GFS", |tally| {
             Some(tally.block_reads as f64)
         }),
         Formula::new(
             "per_server_per_s",
-            "operations for each tablet server, once the load is steady",
+            "operations per second for each tablet server, once the load is steady",
             ServiceTally::steady_rate_per_server,
-        ),
+        )
+        .absent_because("too few operations followed the last load of a tablet"),
     ];
     tallied(Watch::HANDLED | Watch::CRASHED, ServiceTally::observe, formulas)
 }

@@ -14,7 +14,7 @@ use crate::chubby::{Chubby, ChubbyMessage};
 #[derive(Default)]
 struct LoadTally {
     /// The time of the last new session. The load is steady from then on.
-    since: SimTime,
+    since: Option<SimTime>,
     /// The time from `since` to the last event.
     span: Duration,
     /// The requests to the master in that time, including `keep_alives`.
@@ -25,7 +25,7 @@ struct LoadTally {
 
 impl LoadTally {
     fn observe(&mut self, seen: &Observation<'_, Chubby>, world: &View<'_, Chubby>) {
-        self.span = world.now() - self.since;
+        self.span = self.since.map_or(Duration::ZERO, |since| world.now() - since);
         match *seen {
             Observation::Received { to, message: ChubbyMessage::ToMaster(envelope), .. }
                 if world.node(to).is_some_and(|node| node.master.is_some()) =>
@@ -36,7 +36,8 @@ impl LoadTally {
                 }
             }
             Observation::Handled { node, .. } if has_opened_session(node) => {
-                self.since = world.now();
+                self.since = Some(world.now());
+                self.span = Duration::ZERO;
                 self.calls = 0;
                 self.keep_alives = 0;
             }
@@ -55,16 +56,18 @@ fn has_opened_session(node: &Chubby) -> bool {
 
 pub(crate) fn all() -> Vec<Box<dyn Measure<Chubby>>> {
     let formulas: Vec<Formula<LoadTally>> = vec![
-        Formula::new(
+        Formula::<LoadTally>::new(
             "calls_per_s",
-            "requests to the master, since the last new session",
+            "requests to the master per second, since the last new session",
             |tally| (!tally.span.is_zero()).then(|| tally.calls as f64 / tally.span.as_secs_f64()),
-        ),
-        Formula::new(
+        )
+        .absent_because("no session was opened before the end"),
+        Formula::<LoadTally>::new(
             "keep_alive_share",
-            "the share of `keep-alive` among these requests",
+            "the share of `keep-alive` among the requests since the last new session",
             |tally| (tally.calls > 0).then(|| tally.keep_alives as f64 / tally.calls as f64),
-        ),
+        )
+        .absent_because("the master received no request after the last new session"),
         Formula::new("sessions_lost", "the number of sessions that libraries have lost", |tally| {
             Some(tally.sessions_lost as f64)
         }),

@@ -3,7 +3,8 @@
 //! Gray and Lamport count until the participants know the outcome. Mohan et al. also count the
 //! acknowledgements and their syncs. A message from a host to itself is free in both.
 
-use seedbed_common::{Measure, RunTotals};
+use seedbed_common::Measure;
+use seedbed_common::parts::tally::{Formula, tallied};
 use seedbed_services_extra::atomic_commit::{CommitEvent, CommitStep, Decision};
 use seedbed_sim::Observation::{self, Crashed, Delivered, Durable, Received, Sent};
 use seedbed_sim::{Message, NodeId, OpId, SimTime, VecMap, VecSet, View, Watch};
@@ -11,47 +12,50 @@ use seedbed_sim::{Message, NodeId, OpId, SimTime, VecMap, VecSet, View, Watch};
 use crate::commit::invariants::meaning;
 use crate::commit::{CommitProtocol, Meaning, Site};
 
-/// Computes a measure from the tally and the time at which the run has ended.
-type Formula = fn(&Tally, SimTime) -> Option<f64>;
-
 pub(crate) fn all<P: CommitProtocol>() -> Vec<Box<dyn Measure<Site<P>>>> {
-    let measure = |name, about, formula: Formula| -> Box<dyn Measure<Site<P>>> {
-        Box::new(CostMeasure { name, about, formula, tally: Tally::default() })
+    let measure = |name, about, value: fn(&Tally) -> Option<f64>| {
+        Formula::new(name, about, value).absent_because("no commit began")
     };
-    vec![
+    let formulas = vec![
         measure(
             "commit_messages",
             "messages per commit until all participants know the outcome",
-            |tally, _| tally.per_commit(tally.messages),
+            |tally| tally.per_commit(tally.messages),
         ),
-        measure("commit_messages_with_acks", "all messages per commit", |tally, _| {
+        measure("commit_messages_with_acks", "all messages per commit", |tally| {
             tally.per_commit(tally.messages + tally.acks)
         }),
         measure(
             "commit_delays",
             "message delays until all participants know the outcome",
-            |tally, _| tally.per_commit(tally.delays_until_outcome.values().sum()),
+            |tally| tally.per_commit(tally.delays_until_outcome.values().sum()),
         ),
         measure(
             "commit_syncs",
             "synced writes per commit until all participants know the outcome",
-            |tally, _| tally.per_commit(tally.syncs),
+            |tally| tally.per_commit(tally.syncs),
         ),
-        measure("commit_syncs_with_acks", "all synced writes per commit", |tally, _| {
+        measure("commit_syncs_with_acks", "all synced writes per commit", |tally| {
             tally.per_commit(tally.syncs + tally.syncs_after_outcome)
         }),
-        measure("committed_share", "the share of started commits that succeeded", |tally, _| {
+        measure("committed_share", "the share of started commits that succeeded", |tally| {
             tally.per_commit(tally.committed.len() as u64)
         }),
-        measure("blocked_transactions", "transactions that waited for a lock", |tally, _| {
-            Some(tally.blocked.len() as f64)
-        }),
-        measure(
+        Formula::<Tally>::new(
+            "blocked_transactions",
+            "transactions that waited for a lock",
+            |tally| Some(tally.blocked.len() as f64),
+        ),
+        Formula::new(
             "longest_lock_ns",
             "the longest time for which a participant held a lock",
             Tally::longest_lock,
-        ),
-    ]
+        )
+        .absent_because("no participant took a lock"),
+    ];
+    let watches =
+        Watch::SENT | Watch::RECEIVED | Watch::DELIVERED | Watch::DURABLE | Watch::CRASHED;
+    tallied(watches, observe::<P>, formulas)
 }
 
 /// The counts of one run.
@@ -111,10 +115,13 @@ impl Tally {
         (commits > 0).then(|| count as f64 / commits as f64)
     }
 
-    fn longest_lock(&self, end: SimTime) -> Option<f64> {
-        let still_held = self.held_locks.values().map(|lock| lock.duration_ns(end));
-        let longest = still_held.chain(self.longest_released_lock_ns).max()?;
-        Some(longest as f64)
+    fn longest_lock(&self) -> Option<f64> {
+        let mut longest_ns = self.longest_released_lock_ns;
+        for lock in self.held_locks.values() {
+            let Some(lost_at) = lock.lost_at else { return Some(f64::INFINITY) };
+            longest_ns = longest_ns.max(Some(lock.duration_ns(lost_at)));
+        }
+        longest_ns.map(|time_ns| time_ns as f64)
     }
 
     fn delays_at(&mut self, id: OpId, host: NodeId) -> &mut u64 {
@@ -184,46 +191,24 @@ impl Tally {
     }
 }
 
-struct CostMeasure {
-    name: &'static str,
-    about: &'static str,
-    formula: Formula,
-    tally: Tally,
-}
-
-impl<P: CommitProtocol> Measure<Site<P>> for CostMeasure {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn about(&self) -> &'static str {
-        self.about
-    }
-
-    fn watches(&self) -> Watch {
-        Watch::SENT | Watch::RECEIVED | Watch::DELIVERED | Watch::DURABLE | Watch::CRASHED
-    }
-
-    fn observe(&mut self, seen: &Observation<'_, Site<P>>, world: &View<'_, Site<P>>) {
-        let tally = &mut self.tally;
-        match *seen {
-            Sent { from, to, message } => {
-                let key = MessageKey { id: message.transaction.id, from, to, kind: message.kind() };
-                tally.count_sent(key, meaning::<P>(message));
-            }
-            Received { from, to, message } => {
-                let key = MessageKey { id: message.transaction.id, from, to, kind: message.kind() };
-                tally.count_received(key);
-            }
-            Delivered { host, item } => tally.count_step(host, item, world.now()),
-            Durable { host } if tally.informed.contains(&host) => tally.syncs_after_outcome += 1,
-            Durable { .. } => tally.syncs += 1,
-            Crashed { host } => tally.count_crash(host, world.now()),
-            _ => {}
+fn observe<P: CommitProtocol>(
+    tally: &mut Tally,
+    seen: &Observation<'_, Site<P>>,
+    world: &View<'_, Site<P>>,
+) {
+    match *seen {
+        Sent { from, to, message } => {
+            let key = MessageKey { id: message.transaction.id, from, to, kind: message.kind() };
+            tally.count_sent(key, meaning::<P>(message));
         }
-    }
-
-    fn value(&self, run: &RunTotals<'_>, _: &View<'_, Site<P>>) -> Option<f64> {
-        (self.formula)(&self.tally, run.end)
+        Received { from, to, message } => {
+            let key = MessageKey { id: message.transaction.id, from, to, kind: message.kind() };
+            tally.count_received(key);
+        }
+        Delivered { host, item } => tally.count_step(host, item, world.now()),
+        Durable { host } if tally.informed.contains(&host) => tally.syncs_after_outcome += 1,
+        Durable { .. } => tally.syncs += 1,
+        Crashed { host } => tally.count_crash(host, world.now()),
+        _ => {}
     }
 }

@@ -85,18 +85,20 @@ pub(crate) fn require_one(count: &dyn Fn(&str) -> u64, role: &str) -> Result<(),
     }
 }
 
-/// A measure that is read from the nodes when the run ends.
+/// A measure that is read from the nodes when the run ends. `absence` says why it can be `None`.
 pub(crate) fn at_end<N: Node>(
     name: &'static str,
     about: &'static str,
+    absence: &'static str,
     read: fn(&View<'_, N>) -> Option<f64>,
 ) -> Box<dyn Measure<N>> {
-    Box::new(FinalMeasure { name, about, read })
+    Box::new(FinalMeasure { name, about, absence, read })
 }
 
 struct FinalMeasure<N: Node> {
     name: &'static str,
     about: &'static str,
+    absence: &'static str,
     read: fn(&View<'_, N>) -> Option<f64>,
 }
 
@@ -113,5 +115,8 @@ impl<N: Node> Measure<N> for FinalMeasure<N> {
     fn observe(&mut self, _: &Observation<'_, N>, _: &View<'_, N>) {}
     fn value(&self, _: &RunTotals<'_>, world: &View<'_, N>) -> Option<f64> {
         (self.read)(world)
+    }
+    fn absence(&self) -> &'static str {
+        self.absence
     }
 }

@@ -42,4 +42,8 @@ impl<R: Rules> Measure<Rounds<R>> for DecisionRound {
         let total: u64 = self.rounds.values().sum();
         Some(total as f64 / self.rounds.len() as f64)
     }
+
+    fn absence(&self) -> &'static str {
+        "no host decided"
+    }
 }

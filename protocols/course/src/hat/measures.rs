@@ -13,9 +13,12 @@ pub(crate) fn all() -> Vec<Box<dyn Measure<Hat>>> {
         Formula::new("remote_requests", "the reads and writes sent to another region", |routes| {
             Some(routes.remote as f64)
         }),
-        Formula::new("read_replicas", "the most replicas at which one key was read", |routes| {
-            Some(routes.read_at.values().map(|hosts| hosts.len()).max().unwrap_or(0) as f64)
-        }),
+        Formula::<Routes>::new(
+            "read_replicas",
+            "the most replicas at which one key was read",
+            |routes| routes.read_at.values().map(|hosts| hosts.len()).max().map(|most| most as f64),
+        )
+        .absent_because("no read was sent to a replica"),
     ];
     let mut all = tallied(Watch::SENT, Routes::observe, formulas);
     all.push(repeated_requests(is_request));

@@ -101,6 +101,10 @@ impl Measure<Kafka> for AckedAlone {
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, Kafka>) -> Option<f64> {
         (self.acknowledged > 0).then(|| self.alone as f64 / self.acknowledged as f64)
     }
+
+    fn absence(&self) -> &'static str {
+        "no leader acknowledged a message"
+    }
 }
 
 /// The times at which the first and the last partition got a leader after their initial one.
@@ -138,5 +142,9 @@ impl Measure<Kafka> for ElectionSpan {
 
     fn value(&self, _: &RunTotals<'_>, _: &View<'_, Kafka>) -> Option<f64> {
         Some((self.last? - self.first?).as_nanos() as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        "no partition got a second leader"
     }
 }

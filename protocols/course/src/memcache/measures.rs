@@ -44,15 +44,21 @@ pub(crate) fn all() -> Vec<Box<dyn Measure<Memcache>>> {
         Formula::new("peak_queries_per_second", "the query rate in the busiest 10 s", |tally| {
             Some(peak(&tally.queries) as f64 / WINDOW.as_secs_f64())
         }),
-        Formula::new("peak_queries_per_key", "the most queries for one key in any 10 s", |tally| {
-            let peaks = tally.queries_by_key.values().map(|times| peak(times));
-            peaks.max().map(|count| count as f64)
-        }),
-        Formula::new(
+        Formula::<LoadTally>::new(
+            "peak_queries_per_key",
+            "the most queries for one key in any 10 s",
+            |tally| {
+                let peaks = tally.queries_by_key.values().map(|times| peak(times));
+                peaks.max().map(|count| count as f64)
+            },
+        )
+        .absent_because("the database received no query"),
+        Formula::<LoadTally>::new(
             "busiest_cache_gets",
             "the most gets that one cache server received",
             |tally| tally.gets.values().max().map(|count| *count as f64),
-        ),
+        )
+        .absent_because("no cache server received a get"),
     ];
     tallied(Watch::RECEIVED, LoadTally::observe, formulas)
 }

@@ -83,7 +83,7 @@ impl Measure<Plumtree> for OverlayMeasure {
     fn about(&self) -> &'static str {
         match self {
             Self::Clustering => "the mean clustering coefficient of the overlay, from 0 to 1",
-            Self::Path => "the mean number of hops between two hosts",
+            Self::Path => "the mean number of hops between two connected hosts",
         }
     }
 
@@ -98,6 +98,13 @@ impl Measure<Plumtree> for OverlayMeasure {
         match self {
             Self::Clustering => mean_clustering(&graph),
             Self::Path => mean_path_length(&graph),
+        }
+    }
+
+    fn absence(&self) -> &'static str {
+        match self {
+            Self::Clustering => "no host was running at the end",
+            Self::Path => "no two running hosts were neighbours at the end",
         }
     }
 }

@@ -43,23 +43,13 @@ struct ValueProgress {
 }
 
 impl ReachMeasure {
-    /// For each value that reached all hosts, the time from its first to its last delivery. The
-    /// result is sorted.
-    fn times_ns(&self) -> Vec<u64> {
-        let whole =
-            self.values.values().filter(|value| value.reached.count() >= value.hosts.count());
-        let mut times: Vec<u64> =
-            whole.map(|value| (value.last - value.begun).as_nanos() as u64).collect();
-        times.sort_unstable();
-        times
-    }
-
     /// The time for each value to reach the hosts that still run. It is infinite if one of them
     /// lacks the value. Withdrawn values need not arrive, so a run with any has no such times.
-    fn spread_times_ns(&self, running: &[NodeId]) -> Vec<f64> {
+    fn spread_times_ns<N: Node>(&self, world: &View<'_, N>) -> Vec<f64> {
         if self.has_withdrawals {
             return Vec::new();
         }
+        let running: Vec<NodeId> = world.nodes().map(|(host, _)| host).collect();
         let time = |value: &ValueProgress| {
             let lacks =
                 |host: &NodeId| value.hosts.contains(*host) && !value.reached.contains(*host);
@@ -88,7 +78,7 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
                 "the share of running hosts that a value reaches, on average"
             }
             ReachMetric::Median => {
-                "the median of that time over the values of one run that reached all hosts"
+                "the median time for a value to reach all running hosts, if none is withdrawn"
             }
             ReachMetric::Spread => {
                 "the time that one value takes to reach all running hosts, if none is withdrawn"
@@ -122,7 +112,6 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         if self.values.is_empty() {
             return None;
         }
-        let times = self.times_ns();
         match self.metric {
             ReachMetric::Reliability => {
                 let shares = self.values.values();
@@ -130,8 +119,21 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
                     shares.map(|value| value.reached.count() as f64 / value.hosts.count() as f64);
                 Some(shares.sum::<f64>() / self.values.len() as f64)
             }
-            ReachMetric::Median => times.get(times.len() / 2).map(|time| *time as f64),
+            ReachMetric::Median => {
+                let mut times_ns = self.spread_times_ns(world);
+                times_ns.sort_by(f64::total_cmp);
+                times_ns.get(times_ns.len() / 2).copied()
+            }
             ReachMetric::Spread => self.occurrences(world).into_iter().reduce(f64::max),
+        }
+    }
+
+    fn absence(&self) -> &'static str {
+        match self.metric {
+            ReachMetric::Median | ReachMetric::Spread if self.has_withdrawals => {
+                "a value was withdrawn"
+            }
+            _ => "no value was published",
         }
     }
 
@@ -139,7 +141,6 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         if self.metric != ReachMetric::Spread {
             return Vec::new();
         }
-        let running: Vec<NodeId> = world.nodes().map(|(host, _)| host).collect();
-        self.spread_times_ns(&running)
+        self.spread_times_ns(world)
     }
 }

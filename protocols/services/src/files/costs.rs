@@ -42,21 +42,24 @@ pub fn cost_measures<N: StorageCosts>() -> Vec<Box<dyn Measure<N>>> {
         Watch::SENT | Watch::BOOTED | Watch::CRASHED | Watch::REPLIED,
         CostTally::observe::<N>,
         vec![
-            Formula::new(
+            Formula::<CostTally>::new(
                 "stored_per_byte",
                 "bytes on disks for each byte of a file, at the last `list`",
                 |tally| tally.stored_per_byte,
-            ),
-            Formula::new(
+            )
+            .absent_because("no `list` succeeded while file data was stored"),
+            Formula::<CostTally>::new(
                 "read_per_lost_byte",
                 "repair reads for each byte on the last crashed disk",
                 |tally| ratio(tally.repair_reads, tally.lost),
-            ),
-            Formula::new(
+            )
+            .absent_because("no host with file data crashed"),
+            Formula::<CostTally>::new(
                 "files_per_mib",
                 "files in the last `list` for each MiB of metadata in memory",
                 |tally| tally.files_per_mib,
-            ),
+            )
+            .absent_because("no `list` succeeded while metadata was in memory"),
         ],
     )
 }

@@ -326,7 +326,7 @@ impl TestableService for Files {
 
     fn history_measures() -> Vec<HistoryMeasure<Self>> {
         vec![
-            HistoryMeasure::new(
+            HistoryMeasure::<Self>::new(
                 "bytes_read_per_s",
                 "bytes read per second, over all clients; it needs a workload that reads",
                 |records: &[HistoryRecord<Files>]| {
@@ -335,8 +335,9 @@ impl TestableService for Files {
                         _ => 0,
                     })
                 },
-            ),
-            HistoryMeasure::new(
+            )
+            .absent_because("no workload read any bytes"),
+            HistoryMeasure::<Self>::new(
                 "bytes_written_per_s",
                 "bytes written or appended per second, over all clients",
                 |records: &[HistoryRecord<Files>]| {
@@ -345,7 +346,8 @@ impl TestableService for Files {
                         _ => 0,
                     })
                 },
-            ),
+            )
+            .absent_because("no workload wrote any bytes"),
         ]
     }
 

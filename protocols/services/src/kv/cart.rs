@@ -222,15 +222,21 @@ pub(super) fn checks() -> [CheckKind<Kv>; 3] {
 pub(super) fn measures() -> [HistoryMeasure<Kv>; 2] {
     let lost = "the share of acknowledged additions that the final cart lacks";
     [
-        HistoryMeasure::new("lost_writes", lost, |records| as_set(records).lost_share()),
-        HistoryMeasure::new("most_siblings", "the most values that one read returned", |records| {
-            let siblings = |ret: &KvRet| match ret {
-                KvRet::Siblings(values, _) => Some(values.len()),
-                _ => None,
-            };
-            let calls = calls::<Kv>(records);
-            calls.iter().filter_map(|call| siblings(call.ret()?)).max().map(|most| most as f64)
-        }),
+        HistoryMeasure::<Kv>::new("lost_writes", lost, |records| as_set(records).lost_share())
+            .absent_because("no final read followed an acknowledged addition"),
+        HistoryMeasure::<Kv>::new(
+            "most_siblings",
+            "the most values that one read returned",
+            |records| {
+                let siblings = |ret: &KvRet| match ret {
+                    KvRet::Siblings(values, _) => Some(values.len()),
+                    _ => None,
+                };
+                let calls = calls::<Kv>(records);
+                calls.iter().filter_map(|call| siblings(call.ret()?)).max().map(|most| most as f64)
+            },
+        )
+        .absent_because("no read returned a cart"),
     ]
     .map(|measure| HistoryMeasure { workload: Some("cart"), ..measure })
 }

@@ -10,7 +10,8 @@ use seedbed_checkers::{
     VersionedKvOp as VersionedOp, VersionedKvRet as VersionedRet,
 };
 use seedbed_common::{
-    CheckKind, HistoryMeasure, HistoryRecord, encoded_history, has_observation, process_of,
+    CheckKind, ClientCall, HistoryMeasure, HistoryRecord, calls, encoded_history, has_observation,
+    process_of,
 };
 use seedbed_sim::{HistoryEvent, InvariantError, OpId, SimTime, VecMap, VecSet, ensure};
 
@@ -196,17 +197,21 @@ pub(super) fn strongest_level() -> HistoryMeasure<Kv> {
     ];
     let about = "the strongest level that holds: 5 linearizable, 4 sequential, 3 causal, 2 pram, \
                  1 eventual convergence, 0 none";
-    HistoryMeasure::new("consistency_level", about, |records| {
+    HistoryMeasure::<Kv>::new("consistency_level", about, |records| {
         let mut keys = KeyUsage::of(records);
         let compound = compound_keys(invocations(records));
         keys.plain.retain(|key| !compound.contains(key));
-        if keys.plain.is_empty() {
+        // The final reads come so late that they would satisfy any level.
+        let is_read = |call: &ClientCall<Kv>| call.op.is_read() && call.ret().is_some();
+        let has_reads = calls::<Kv>(records).iter().any(|call| is_read(call) && !call.is_final);
+        if keys.plain.is_empty() || !has_reads {
             return None;
         }
         let holds = |level: &Level| judge_level(*level, records, &keys).is_pass();
         let number = WEAKEST_FIRST.iter().rposition(holds).map_or(0, |index| index + 1);
         Some(number as f64)
     })
+    .absent_because("no workload read a key that has only `get` and `put`")
 }
 
 /// Formats the history for `run --history`, so that `check-history` can read it. Uses the model

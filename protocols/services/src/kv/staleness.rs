@@ -143,14 +143,17 @@ const STALENESS: &str = "the age of the oldest write that a read missed; it need
                          `append` and `compare_and_set`";
 const STALENESS_VERSIONS: &str = "the most writes that one read missed; it needs a `mix` without \
                                   `append` and `compare_and_set`";
+const NO_READS: &str = "no `get` read a key whose only writes are `put` and `delete` (it needs a \
+                        `mix` without `append` and `compare_and_set`)";
 
 pub(super) fn measures() -> Vec<HistoryMeasure<Kv>> {
     let of_reads = |name, about, of: fn(&[Staleness<'_>]) -> f64| {
-        HistoryMeasure::new(name, about, move |records| {
+        HistoryMeasure::<Kv>::new(name, about, move |records| {
             let calls = calls::<Kv>(records);
             let reads = reads(&calls);
             if reads.is_empty() { None } else { Some(of(&reads)) }
         })
+        .absent_because(NO_READS)
     };
     vec![
         of_reads("stale_reads", STALE_READS, |reads| {

@@ -179,4 +179,8 @@ impl Measure<MaelstromHost> for ServerMessages {
         let requests = run.messages.client_requests;
         (requests > 0).then(|| between_servers as f64 / requests as f64)
     }
+
+    fn absence(&self) -> &'static str {
+        "no client sent a request"
+    }
 }

@@ -87,6 +87,14 @@ impl<S: RingStore> Measure<S> for RingMeasure {
             }
         }
     }
+
+    fn absence(&self) -> &'static str {
+        match self {
+            Self::LoadBalance => "keys are not placed on a ring, or no host was running at the end",
+            Self::KeysMoved(_) => "no host stored a key at the end",
+            _ => "no host was running at the end",
+        }
+    }
 }
 
 /// The time from the first crash until the other hosts consider that host down.
@@ -109,7 +117,7 @@ impl<S: RingStore> Measure<S> for DetectionTime {
     }
 
     fn about(&self) -> &'static str {
-        "the mean time to notice the first crash"
+        "the mean time that the other hosts take to notice the first crash"
     }
 
     fn watches(&self) -> Watch {
@@ -130,8 +138,19 @@ impl<S: RingStore> Measure<S> for DetectionTime {
         }
     }
 
-    fn value(&self, _: &RunTotals<'_>, _: &View<'_, S>) -> Option<f64> {
+    fn value(&self, _: &RunTotals<'_>, world: &View<'_, S>) -> Option<f64> {
+        let is_still_down = world.node(self.first_crash?.host).is_none();
+        if is_still_down && world.nodes().any(|(host, _)| !self.delays_ns.contains_key(&host)) {
+            return Some(f64::INFINITY);
+        }
         let total_ns: u64 = self.delays_ns.values().sum();
         (!self.delays_ns.is_empty()).then(|| total_ns as f64 / self.delays_ns.len() as f64)
+    }
+
+    fn absence(&self) -> &'static str {
+        match self.first_crash {
+            Some(_) => "the crashed host restarted before another noticed",
+            None => "no host crashed",
+        }
     }
 }

@@ -53,14 +53,27 @@ fn milestones() -> Vec<Milestone<Contender>> {
 }
 
 fn measures() -> Vec<Box<dyn Measure<Contender>>> {
+    let no_writer = "no writer was running at the end";
+    let unfinished = "a writer had not succeeded, or the server was down at the end";
     vec![
-        at_end("completion_time_ns", "the time until all writers have succeeded", |world| {
-            Some(completion_time(world).map_or(f64::INFINITY, |time| time.as_nanos() as f64))
-        }),
-        at_end("calls", "the number of writes until all writers have succeeded", |world| {
-            let calls = node_with(world, "server")?.server.calls;
-            completion_time(world).is_some().then_some(calls as f64)
-        }),
+        at_end(
+            "completion_time_ns",
+            "the time until all writers have succeeded",
+            no_writer,
+            |world| {
+                world.nodes().find(|(host, _)| world.role_of(*host) == "writer")?;
+                Some(completion_time(world).map_or(f64::INFINITY, |time| time.as_nanos() as f64))
+            },
+        ),
+        at_end(
+            "calls",
+            "the number of writes until all writers have succeeded",
+            unfinished,
+            |world| {
+                let calls = node_with(world, "server")?.server.calls;
+                completion_time(world).is_some().then_some(calls as f64)
+            },
+        ),
     ]
 }
 

@@ -76,19 +76,30 @@ fn milestones() -> Vec<Milestone<FanOut>> {
 }
 
 fn measures() -> Vec<Box<dyn Measure<FanOut>>> {
+    let no_pages = "the web server was down at the end, or had no page to build";
+    let unfinished = "the web server did not build all its pages";
     vec![
-        at_end("page_time_ns", "the mean time to build a page", |world| {
+        at_end::<FanOut>("page_time_ns", "the mean time to build a page", no_pages, |world| {
+            let web = node_with(world, "web")?;
+            if web.page_times.len() < web.params.pages as usize {
+                return Some(f64::INFINITY);
+            }
             per_page(world, |web| web.page_times.iter().sum::<Duration>().as_nanos() as f64)
         }),
-        at_end("late_pages", "the share of pages that missed the deadline", |world| {
+        at_end("late_pages", "the share of pages that missed the deadline", unfinished, |world| {
             per_page(world, |web| {
                 let deadline = web.params.deadline.duration();
                 web.page_times.iter().filter(|time| **time > deadline).count() as f64
             })
         }),
-        at_end("hedged_requests", "the share of requests that were sent twice", |world| {
-            per_page(world, |web| web.hedged_requests as f64 / f64::from(web.params.requests()))
-        }),
+        at_end(
+            "hedged_requests",
+            "the share of requests that were sent twice",
+            unfinished,
+            |world| {
+                per_page(world, |web| web.hedged_requests as f64 / f64::from(web.params.requests()))
+            },
+        ),
     ]
 }
 
@@ -96,5 +107,5 @@ fn measures() -> Vec<Box<dyn Measure<FanOut>>> {
 fn per_page(world: &View<'_, FanOut>, total: fn(&FanOut) -> f64) -> Option<f64> {
     let web = node_with(world, "web")?;
     let has_finished = web.page_times.len() == web.params.pages as usize;
-    has_finished.then(|| total(web) / f64::from(web.params.pages))
+    (has_finished && web.params.pages > 0).then(|| total(web) / f64::from(web.params.pages))
 }

@@ -27,6 +27,7 @@ impl Protocol for General {
             measures: vec![at_end::<Self>(
                 "disagreement",
                 "1 if loyal generals disagree, otherwise 0",
+                "a general had not decided at the end",
                 |world| {
                     let have_decided = world.nodes().all(|(_, node)| node.decision.is_some());
                     have_decided.then(|| if disagreement(world).is_some() { 1.0 } else { 0.0 })

@@ -92,17 +92,26 @@ fn milestones() -> Vec<Milestone<Transfers>> {
 }
 
 fn measures() -> Vec<Box<dyn Measure<Transfers>>> {
+    let absence = "no transfer finished, or a host was down at the end";
     vec![
-        at_end("missing", "the share of transfers that the bank never executed", |world| {
-            share(world, |times| times == 0)
-        }),
-        at_end("doubled", "the share of transfers that the bank repeated", |world| {
+        at_end(
+            "missing",
+            "the share of transfers that the bank never executed",
+            absence,
+            |world| share(world, |times| times == 0),
+        ),
+        at_end("doubled", "the share of transfers that the bank repeated", absence, |world| {
             share(world, |times| times > 1)
         }),
-        at_end::<Transfers>("unconfirmed", "the share of transfers without a receipt", |world| {
-            let payer = payer_of(world).filter(|payer| payer.current() > 0)?;
-            Some(f64::from(payer.current() - payer.confirmed) / f64::from(payer.current()))
-        }),
+        at_end::<Transfers>(
+            "unconfirmed",
+            "the share of transfers without a receipt",
+            absence,
+            |world| {
+                let payer = payer_of(world).filter(|payer| payer.current() > 0)?;
+                Some(f64::from(payer.current() - payer.confirmed) / f64::from(payer.current()))
+            },
+        ),
     ]
 }
 

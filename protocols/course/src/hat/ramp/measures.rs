@@ -14,18 +14,23 @@ pub(super) fn all() -> Vec<Box<dyn Measure<Ramp>>> {
             "read_rounds",
             "the most round trips that the reads of one transaction took",
             Rounds::max,
-        ),
+        )
+        .absent_because("no transaction read"),
         Formula::new(
             "mean_read_rounds",
             "the mean number of round trips for the reads of a transaction",
             Rounds::mean,
-        ),
+        )
+        .absent_because("no transaction read"),
     ];
-    let of_writes = vec![Formula::new(
-        "write_rounds",
-        "the most round trips that the writes of one transaction took",
-        Rounds::max,
-    )];
+    let of_writes = vec![
+        Formula::new(
+            "write_rounds",
+            "the most round trips that the writes of one transaction took",
+            Rounds::max,
+        )
+        .absent_because("no transaction wrote"),
+    ];
     let mut measures = tallied(Watch::SENT, Rounds::observe_reads, of_reads);
     measures.extend(tallied(Watch::SENT, Rounds::observe_writes, of_writes));
     measures.push(repeated_requests(|message| {

@@ -8,13 +8,19 @@ use super::{Messages, MessagesOp};
 
 pub(super) fn all() -> Vec<HistoryMeasure<Messages>> {
     let measure = |name, about, value: fn(&Calls) -> Option<f64>| {
-        HistoryMeasure::new(name, about, move |records| value(&calls::<Messages>(records)))
+        HistoryMeasure::<Messages>::new(name, about, move |records| {
+            value(&calls::<Messages>(records))
+        })
     };
     vec![
-        measure("lost_share", "the share of acknowledged messages that are lost", lost_share),
-        measure("refused_share", "the share of sends that failed without an effect", refused_share),
-        measure("records_per_second", "the rate of acknowledged records", records_per_second),
-        measure("redelivered", "how often the consumer group got a message again", redelivered),
+        measure("lost_share", "the share of acknowledged messages that are lost", lost_share)
+            .absent_because("no final read followed an acknowledged message"),
+        measure("refused_share", "the share of sends that failed without an effect", refused_share)
+            .absent_because("no client sent a message"),
+        measure("records_per_second", "the rate of acknowledged records", records_per_second)
+            .absent_because("fewer than two sends were acknowledged at different times"),
+        measure("redelivered", "how often the consumer group got a message again", redelivered)
+            .absent_because("the consumer group got no message"),
     ]
 }
 

@@ -143,12 +143,14 @@ impl TestableService for Orders {
                     let calls = calls::<Orders>(records);
                     Some(final_statements(&calls).last()?.statement.refunded.len() as f64)
                 },
-            ),
+            )
+            .absent_because("no final statement was read"),
             HistoryMeasure::<Orders>::new(
                 "lost_sales",
                 "the seats that were refused but stayed empty",
                 |records| lost_sales(&calls::<Orders>(records)),
-            ),
+            )
+            .absent_because("no final statement was read"),
         ]
     }
 }

@@ -14,7 +14,8 @@ use crate::sharding::transaction::TxId;
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Outbox>>> {
     let about = "the longest time from the first to the last confirmation of a transaction";
-    let half_visible = Formula::new("half_visible_ns", about, Confirmations::longest_span_ns);
+    let half_visible = Formula::new("half_visible_ns", about, Confirmations::longest_span_ns)
+        .absent_because("no transaction was confirmed");
     let about = "the transactions that an origin cancelled although no entity had refused them";
     let timed_out = Formula::new("timed_out_transactions", about, Cancellations::unrefused);
 
@@ -53,6 +54,8 @@ impl Cancellations {
 struct Confirmations {
     /// When the first replica of each entity has confirmed each transaction.
     times: VecMap<TxId, VecMap<GroupId, SimTime>>,
+    /// The entities that have reserved keys for each transaction.
+    reserved: VecMap<TxId, VecSet<GroupId>>,
 }
 
 impl Confirmations {
@@ -61,11 +64,19 @@ impl Confirmations {
         for (group, effect) in node.groups.effects() {
             if effect.activity == Some(Activity::Confirmed) {
                 self.times.entry(effect.tx).or_default().entry(*group).or_insert(world.now());
+            } else if effect.activity == Some(Activity::Reserved) {
+                self.reserved.entry(effect.tx).or_default().insert(*group);
             }
         }
     }
 
     fn longest_span_ns(&self) -> Option<f64> {
+        for (tx, reserved) in &self.reserved {
+            let Some(confirmed) = self.times.get(tx) else { continue };
+            if reserved.iter().any(|group| !confirmed.contains_key(group)) {
+                return Some(f64::INFINITY);
+            }
+        }
         let spans = self.times.values().filter_map(|by_group| {
             let first = by_group.values().min()?;
             let last = by_group.values().max()?;

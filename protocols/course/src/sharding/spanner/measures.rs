@@ -17,31 +17,36 @@ use crate::sharding::transaction::TxId;
 
 pub(super) fn all() -> Vec<Box<dyn Measure<Spanner>>> {
     let formulas: Vec<Formula<Tally>> = vec![
-        Formula::new(
+        Formula::<Tally>::new(
             "entries_per_commit",
             "prepare and decision entries for each commit",
             |tally| tally.per_commit(tally.entries.values().sum()),
-        ),
-        Formula::new(
+        )
+        .absent_because("no transaction committed a write"),
+        Formula::<Tally>::new(
             "messages_per_commit",
             "prepares, votes and outcomes for each commit",
             |tally| tally.per_commit(tally.messages),
-        ),
+        )
+        .absent_because("no transaction committed a write"),
         Formula::new(
             "longest_prepared_ns",
             "the longest time from a prepare to its outcome",
-            |tally| tally.longest_prepared.map(|time| time.as_nanos() as f64),
-        ),
+            Tally::longest_prepared_ns,
+        )
+        .absent_because("no transaction was prepared"),
         Formula::new(
             "longest_outage_ns",
             "the longest time from a leader's crash to a new lease",
-            |tally| tally.outages.iter().max().map(|time| time.as_nanos() as f64),
-        ),
+            Tally::longest_outage_ns,
+        )
+        .absent_because("no leader crashed"),
         Formula::new(
             "mean_outage_ns",
             "the mean time from a leader's crash to a new lease",
             Tally::mean_outage_ns,
-        ),
+        )
+        .absent_because("no leader crashed"),
         Formula::new("follower_reads", "the snapshot reads that a follower served", |tally| {
             Some(tally.follower_reads as f64)
         }),
@@ -163,7 +168,29 @@ impl Tally {
         Some(count as f64 / self.commits.len() as f64)
     }
 
+    fn longest_prepared_ns(&self) -> Option<f64> {
+        // An entry that is not decided exists only because of a prepare.
+        if self.progress.values().any(|progress| !progress.is_decided) {
+            return Some(f64::INFINITY);
+        }
+        self.longest_prepared.map(|time| time.as_nanos() as f64)
+    }
+
+    fn has_open_outage(&self) -> bool {
+        self.servers.values().any(|server| server.crashed_at.is_some())
+    }
+
+    fn longest_outage_ns(&self) -> Option<f64> {
+        if self.has_open_outage() {
+            return Some(f64::INFINITY);
+        }
+        self.outages.iter().max().map(|time| time.as_nanos() as f64)
+    }
+
     fn mean_outage_ns(&self) -> Option<f64> {
+        if self.has_open_outage() {
+            return Some(f64::INFINITY);
+        }
         if self.outages.is_empty() {
             return None;
         }

@@ -64,6 +64,21 @@ impl DetectionMeasure {
         }
     }
 
+    /// The crashed host may have been the last one that had not detected an earlier crash.
+    fn stop_waiting_for<N: Node>(&mut self, crashed: NodeId, world: &View<'_, N>) {
+        if !matches!(self.metric, DetectionMetric::FullDetection | DetectionMetric::Dissemination) {
+            return;
+        }
+        for crash in self.down.values_mut() {
+            let is_known_to_all =
+                world.nodes().all(|(host, _)| host == crashed || crash.known_to.contains(&host));
+            if is_known_to_all && !crash.known_to.is_empty() && !crash.is_over {
+                crash.is_over = true;
+                self.took_ns.push((world.now() - crash.since).as_nanos() as u64);
+            }
+        }
+    }
+
     fn on_update<N: Node>(&mut self, observer: NodeId, update: &MemberUpdate, world: &View<'_, N>) {
         let MemberUpdate { member, status, .. } = *update;
         if status == MemberStatus::Left {
@@ -95,6 +110,12 @@ impl DetectionMeasure {
 }
 
 impl Crash {
+    /// Whether the measured interval has begun, but not ended.
+    fn is_open(&self, metric: DetectionMetric) -> bool {
+        let has_begun = metric != DetectionMetric::Dissemination || !self.known_to.is_empty();
+        has_begun && !self.is_over
+    }
+
     fn learn<N: Node>(
         &mut self,
         metric: DetectionMetric,
@@ -170,7 +191,11 @@ impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
         match *seen {
             Observation::Delivered { host, item } => self.on_update(host, item, world),
-            Observation::Crashed { host } if !self.left.contains(&host) => {
+            Observation::Crashed { host } => {
+                self.stop_waiting_for(host, world);
+                if self.left.contains(&host) {
+                    return;
+                }
                 let crash = Crash { since: world.now(), known_to: VecSet::new(), is_over: false };
                 // The power can fail while the process is already down.
                 self.down.entry(host).or_insert(crash);
@@ -188,11 +213,19 @@ impl<N: Node<Service = Membership>> Measure<N> for DetectionMeasure {
             DetectionMetric::FalseSuspicions
             | DetectionMetric::FalseDeaths
             | DetectionMetric::FalseDeathsAtHealthy => Some(self.false_positives as f64),
-            _ if self.took_ns.is_empty() => (!self.down.is_empty()).then_some(f64::INFINITY),
+            _ if self.down.values().any(|crash| crash.is_open(self.metric)) => Some(f64::INFINITY),
+            _ if self.took_ns.is_empty() => None,
             _ => {
                 let sum: u64 = self.took_ns.iter().sum();
                 Some(sum as f64 / self.took_ns.len() as f64)
             }
+        }
+    }
+
+    fn absence(&self) -> &'static str {
+        match self.metric {
+            DetectionMetric::Dissemination => "no crash was detected by all hosts",
+            _ => "no host crashed and stayed down long enough",
         }
     }
 }

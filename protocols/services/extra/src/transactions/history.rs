@@ -231,26 +231,30 @@ fn read_your_writes(history: &Joined) -> Verdict {
 
 pub(super) fn measures() -> Vec<HistoryMeasure<Transactions>> {
     vec![
-        HistoryMeasure::new(
+        HistoryMeasure::<Transactions>::new(
             "transaction_latency_ns",
             "the mean time from begin to commit",
             |records| mean_latency_ns(records, |_| true),
-        ),
-        HistoryMeasure::new(
+        )
+        .absent_because("no transaction committed"),
+        HistoryMeasure::<Transactions>::new(
             "read_only_latency_ns",
             "the mean time from begin to commit, for transactions that only read",
             |records| mean_latency_ns(records, |session| !session.has_writes()),
-        ),
-        HistoryMeasure::new(
+        )
+        .absent_because("no read-only transaction committed after the start-up"),
+        HistoryMeasure::<Transactions>::new(
             "update_latency_ns",
             "the mean time from begin to commit, for transactions that write",
             |records| mean_latency_ns(records, JoinedSession::has_writes),
-        ),
-        HistoryMeasure::new(
+        )
+        .absent_because("no transaction with a write committed after the start-up"),
+        HistoryMeasure::<Transactions>::new(
             "committed_share",
             "the share of transactions that committed",
             committed_share,
-        ),
+        )
+        .absent_because("no transaction began"),
     ]
 }
 

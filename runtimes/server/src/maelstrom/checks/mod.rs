@@ -8,9 +8,9 @@ mod tests;
 mod translated;
 
 use seedbed_checkers::Verdict;
-use seedbed_checkers::scans::SetReport;
 use seedbed_checkers_extra::transactions::IsolationLevel;
 use seedbed_common::{CheckKind, HistoryMeasure, HistoryRecord};
+use seedbed_services::final_reads::{latency_measures, latency_percentile};
 
 use crate::maelstrom::params::WorkloadName;
 use crate::maelstrom::requests::{Maelstrom, Request, TxnStep};
@@ -127,27 +127,10 @@ fn each_type_tested() -> CheckKind<Maelstrom> {
 
 /// The statistics of Jepsen's checker `set-full`.
 pub(crate) fn measures() -> Vec<HistoryMeasure<Maelstrom>> {
-    let measure = |name, about, number: fn(&SetReport) -> u64| {
-        HistoryMeasure::new(name, about, move |records| {
-            let report = final_reads(records).report();
-            (report.stable > 0).then(|| number(&report) as f64)
-        })
-    };
-    vec![
-        measure("stale_values", "values that a read missed after they were known", |report| {
-            report.stale
-        }),
-        measure("stable_p50_ns", "the median time until all reads have a known value", |report| {
-            report.stable_latency.p50_ns
-        }),
-        measure("stable_p95_ns", "the 95th percentile of that time", |report| {
-            report.stable_latency.p95_ns
-        }),
-        measure("stable_p99_ns", "the 99th percentile of that time", |report| {
-            report.stable_latency.p99_ns
-        }),
-        measure("stable_max_ns", "the maximum of that time", |report| {
-            report.stable_latency.greatest_ns
-        }),
-    ]
+    let p95 = "the 95th percentile of the time until a known value appears in all reads";
+    let p99 = "the 99th percentile of the time until a known value appears in all reads";
+    let mut measures = latency_measures::<Maelstrom>(final_reads);
+    measures.push(latency_percentile::<Maelstrom>("stable_p95_ns", p95, final_reads, 95));
+    measures.push(latency_percentile::<Maelstrom>("stable_p99_ns", p99, final_reads, 99));
+    measures
 }
