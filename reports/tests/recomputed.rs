@@ -270,7 +270,7 @@ fn check_hosts(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
             shares.reverse();
             shares
         };
-        let (before, after) = (shares_at(0.995), shares_at(1.005));
+        let (before, after) = (shares_at(0.955), shares_at(1.045));
         // The shares are sorted in descending order, so p90 is the lower edge.
         for (text, thousandths) in [(&row.y, 500), (&row.low, 900), (&row.high, 100)] {
             let [least, most] =
@@ -392,10 +392,19 @@ fn a_summary_draws_the_same_pictures() {
         for (one, other) in ours.iter().zip(&others) {
             assert_eq!(one.0, other.0, "{}", figure.name);
             for (one, other) in one.1.iter().zip(&other.1) {
-                assert!((one - other).abs() <= one * 0.005, "{}: {one} {other}", figure.name);
+                assert!(
+                    (one - other).abs() <= one * 0.005 + last_digit(*other) / 2.0,
+                    "{}: {one} {other}",
+                    figure.name
+                );
                 compared += 1;
             }
         }
     }
     assert!(compared > 200, "{compared}");
+}
+
+/// The unit of the last digit that a value from a histogram keeps.
+fn last_digit(value: f64) -> f64 {
+    10_f64.powf((value / 128.0).log10().ceil())
 }

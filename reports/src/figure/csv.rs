@@ -25,9 +25,8 @@ pub fn to_csv(figure: &Figure) -> String {
         for point in &curve.points {
             let (x, y) = (value(&figure.x, point.x), value(&figure.y, point.y));
             let (low, high) = point.band.unwrap_or((f64::NAN, f64::NAN));
-            let is_rounded = figure.x.is_rounded || figure.y.is_rounded;
-            let [low, high] =
-                [low, high].map(|end| number(if is_rounded { vouched_digits(end) } else { end }));
+            let axis = if figure.y.names().is_empty() { &figure.y } else { &figure.x };
+            let [low, high] = [low, high].map(|end| value(axis, end));
             push([curve.role.word(), &curve.name, &x, "", &y, &low, &high]);
         }
     }

@@ -11,8 +11,8 @@ use crate::figure::{
 };
 use crate::results::{Group, Quantity};
 
-use super::measures::Observations;
 use super::context::{PlotContext, host_count, study_label};
+use super::measures::Observations;
 use super::measures::supports_quantile;
 use super::titles::sentences;
 use super::unit::{Unit, numbers};
@@ -189,7 +189,7 @@ pub(super) fn side_by_side(context: &PlotContext<'_>, quantity: &Quantity) -> Fi
     let mut points = Vec::new();
     for (index, member) in context.members.iter().enumerate() {
         let x = index as f64;
-        match median_of(context, member.group, quantity, x, unit) {
+        match median_of(member.group, quantity, x, unit) {
             Some(point) => points.push(point),
             None => {
                 let label = Observations::of(member.group, quantity).absence().to_owned();
@@ -265,7 +265,7 @@ fn measured(
             curves.push((rest, Curve { name, style, shape, role, points: Vec::new() }));
         }
         curves[index].1.points.extend(match statistic {
-            PlotStatistic::Median => median_of(context, member.group, quantity, x, unit),
+            PlotStatistic::Median => median_of(member.group, quantity, x, unit),
             PlotStatistic::Mean => mean_of(member.group, quantity, x, unit),
         });
     }
@@ -276,13 +276,7 @@ fn measured(
 }
 
 /// The median of a group, with a band from p10 to p90. Runs without a value sort last.
-fn median_of(
-    context: &PlotContext<'_>,
-    group: &Group,
-    quantity: &Quantity,
-    x: f64,
-    unit: Unit,
-) -> Option<Point> {
+fn median_of(group: &Group, quantity: &Quantity, x: f64, unit: Unit) -> Option<Point> {
     let observed = Observations::of(group, quantity);
     let number = |thousandths: u64| observed.quantile(thousandths);
     let y = number(500)? / unit.size;

@@ -7,8 +7,8 @@ use seedbed_scenarios::util::sample::Sample;
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape, Style, grouped};
 use crate::results::Quantity;
 
-use super::measures::Observations;
 use super::context::PlotContext;
+use super::measures::Observations;
 use super::measures::supports_quantile;
 use super::titles::sentences;
 use super::unit::Unit;

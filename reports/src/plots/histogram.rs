@@ -2,9 +2,9 @@
 
 use seedbed_scenarios::util::sample::Sample;
 
-use super::measures::Observations;
 use super::context::PlotContext;
 use super::measures::MeasureRow;
+use super::measures::Observations;
 use super::titles;
 use super::unit::{Unit, format_value};
 use crate::figure::{Axis, Curve, Figure, Moment, Point, Role, Scale, Shape, Style, grouped};

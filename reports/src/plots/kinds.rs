@@ -7,10 +7,10 @@ use seedbed_scenarios::run::{CLIENT_REPLY, CLIENT_REQUEST};
 use crate::figure::{Axis, Curve, Figure, Guide, Point, Role, Scale, Shape};
 use crate::results::{Group, Quantity};
 
-use super::measures::Observations;
 use super::against::median_and_spread;
 use super::context::{Member, PlotContext};
 use super::measures::MeasureRow;
+use super::measures::Observations;
 use super::titles::sentences;
 use super::unit::format_value;
 
@@ -46,7 +46,7 @@ impl CountRow<'_> {
         }
     }
 
-    fn quantile(self, context: &PlotContext<'_>, group: &Group, thousandths: u64) -> Option<f64> {
+    fn quantile(self, group: &Group, thousandths: u64) -> Option<f64> {
         match self {
             CountRow::Kind(kind) => Some(count_of_kind(group, kind, thousandths)),
             CountRow::Total => {
@@ -62,8 +62,8 @@ pub(super) fn between_hosts(context: &PlotContext<'_>) -> Option<Figure> {
     if rows.is_empty() {
         return None;
     }
-    let has_total = shown_members(context)
-        .any(|member| CountRow::Total.quantile(context, member.group, 500).is_some());
+    let has_total =
+        shown_members(context).any(|member| CountRow::Total.quantile(member.group, 500).is_some());
     if has_total {
         rows.push(CountRow::Total);
     }
@@ -116,7 +116,7 @@ fn figure(context: &PlotContext<'_>, name: &str, title: &str, rows: &[CountRow<'
     let members: Vec<&Member<'_>> = shown_members(context).collect();
     let curve = |member: &&Member<'_>| {
         let point = |(index, row): (usize, &CountRow<'_>)| {
-            let number = |thousandths| row.quantile(context, member.group, thousandths);
+            let number = |thousandths| row.quantile(member.group, thousandths);
             let band = (number(100)?, number(900).unwrap_or(f64::INFINITY));
             Some(Point { x: number(500)?, y: index as f64, band: Some(band) })
         };

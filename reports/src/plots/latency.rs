@@ -36,7 +36,8 @@ pub(super) fn operation_latency(context: &PlotContext<'_>) -> Option<Figure> {
     Some(Figure {
         name: context.name("operation-latency"),
         title: "Operation latency".to_owned(),
-        x: Axis::new(unit.label("latency of operations from their intended start"), Scale::Auto).rounded(true),
+        x: Axis::new(unit.label("latency of operations from their intended start"), Scale::Auto)
+            .rounded(true),
         y: Axis::new("share of operations", Scale::Share),
         curves: curves_of(&sampled, unit),
         lanes: Vec::new(),

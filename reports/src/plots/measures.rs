@@ -194,7 +194,13 @@ pub(super) fn headline(context: &PlotContext<'_>) -> Vec<Quantity> {
         let is_further_cost = context.is_cost(quantity) && first_cost.as_ref() != Some(quantity);
         named.contains(quantity) || !is_further_cost
     });
-    measures.truncate(HEADLINE_MEASURES.max(named.len()));
+    // The cost comes last, but must not lose its place.
+    let others_max = (HEADLINE_MEASURES - 1).max(named.len());
+    let mut position = 0;
+    measures.retain(|quantity| {
+        position += 1;
+        position <= others_max || first_cost.as_ref() == Some(quantity)
+    });
     measures
 }
 

@@ -224,7 +224,8 @@ fn figure(context: &PlotContext<'_>, name: &str, title: String, reached: &[Reach
         name: context.name(name),
         title,
         // A logarithmic axis would distort the S of an epidemic.
-        x: Axis::new(unit.label("time since the first host was reached"), Scale::Linear).rounded(true),
+        x: Axis::new(unit.label("time since the first host was reached"), Scale::Linear)
+            .rounded(true),
         y: Axis::new("share of hosts", Scale::Share),
         curves: reached.iter().map(curve).collect(),
         lanes: Vec::new(),

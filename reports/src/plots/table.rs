@@ -7,8 +7,8 @@ use seedbed_scenarios::run::Warning;
 use seedbed_scenarios::sweep::in_words;
 use seedbed_scenarios::util::histogram::ERROR_MAX;
 
-use super::measures::Observations;
 use super::context::{Member, PlotContext, count_of, study_label};
+use super::measures::Observations;
 use super::measures::headline;
 use super::unit::format_range;
 use crate::results::{Group, Quantity};
@@ -82,7 +82,7 @@ pub(super) fn table(context: &PlotContext<'_>) -> StudyTable {
         );
     }
     for spec in &specs {
-        add_column(heading(spec), &|member| cell(context, member.group, spec));
+        add_column(heading(spec), &|member| cell(member.group, spec));
     }
     add_column("note".to_owned(), &|member| note(member.group));
     table
@@ -153,7 +153,7 @@ fn caption(specs: &[PlotSpec], members: &[&Member<'_>]) -> String {
     text
 }
 
-fn cell(context: &PlotContext<'_>, group: &Group, spec: &PlotSpec) -> String {
+fn cell(group: &Group, spec: &PlotSpec) -> String {
     let observed = Observations::of(group, &Quantity::parse(&spec.name));
     let text = observed.sample.and_then(|sample| {
         if !spec.levels.is_empty() {

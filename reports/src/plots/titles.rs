@@ -4,8 +4,8 @@ use seedbed_scenarios::format::measure_name;
 
 use crate::results::Quantity;
 
-use super::measures::Observations;
 use super::context::PlotContext;
+use super::measures::Observations;
 use super::unit::Unit;
 
 /// The axis label of a quantity, without its unit.

@@ -50,6 +50,14 @@ at least 10 s. MapReduce heals when its job is done, or after 10 minutes. If you
 `time_to_converge` and each fault has a `for`, the heal comes as soon as the last fault ends.
 Otherwise all points of a `vary` share the latest default end, and the largest default input.
 
+Clients retry a silent request wherever a workload has the option `retries`. A workload without a
+`timeout` gets at least 32 times a round trip and a sync, from the mean latencies of the network,
+its zones and the disks. Its usual timeout also grows with the protocol's, so Raft's clients wait
+6 s in place of 1 s if an election may take 2 s. Once such an exchange takes over 200 ms, the
+default workload has more clients for the same rate. Kafka and Chubby run on TCP in reality, so
+their `transport` is `stream`, unless the scenario is generated, has a script or a search, or
+duplicates messages.
+
 `vary` and `--set` also reach what the file leaves out. `workloads[0].kv.rate` changes the rate of
 the default workload, and `hosts[0].disk.latency` adds an entry for all hosts if `hosts` has none.";
 

@@ -107,7 +107,8 @@ fn quantile(mut values: Vec<u64>, share: f64) -> f64 {
 /// An operation without an answer counts as at least as slow as the slowest success.
 fn durations(operations: &[&Operation]) -> Vec<u64> {
     let slowest = operations.iter().filter(|one| one.is_ok()).map(|one| one.took()).max().unwrap();
-    let duration = |one: &&Operation| if one.is_ok() { one.took() } else { one.took().max(slowest) };
+    let duration =
+        |one: &&Operation| if one.is_ok() { one.took() } else { one.took().max(slowest) };
     operations.iter().map(duration).collect()
 }
 
@@ -209,7 +210,8 @@ fn assert_close(key: &str, seed: u64, measured: f64, expected: f64) {
 #[test]
 fn each_standard_measure_follows_from_the_trace() {
     for seed in 0..SEEDS {
-        let workload = json!({ "clients": 3, "reads": "30%", "retries": false, "timeout": "500ms" });
+        let workload =
+            json!({ "clients": 3, "reads": "30%", "retries": false, "timeout": "500ms" });
         let mut scenario = raft(seed, &workload);
         let (record, lines) = run(&scenario, seed, TraceLevel::Full);
         let mut load = operations(&lines);
@@ -253,7 +255,7 @@ fn quiet_scenarios(seed: u64) -> [Value; 3] {
     };
     let at = format!("{}ms", 900 + 37 * seed);
     let crash = |select: &str| json!([{ "crash": { "at": at, "select": select, "for": "1s" } }]);
-    let agree = |op: u64| json!({ "agree": { "op": op } });
+    let agree = |op: u64| json!({ "agree": { "op": op, "on": 5, "within": "9s", "retry": true } });
     let mut scenarios = [
         json!({ "protocol": "raft", "script": [agree(1), { "wait": "3s" }, agree(2)],
                 "faults": crash("leader") }),

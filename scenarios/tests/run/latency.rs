@@ -13,7 +13,9 @@ fn measured(timeout: &str, faults: Value) -> RunRecord {
     let late = |of: &str| json!({ "of": of, "from": "10s" });
     let settings = json!({
         "network": { "latency": "1ms" }, "hosts": [], "faults": faults, "checks": [],
-        "workloads": [{ "log": { "clients": 1, "rate": "10/s", "timeout": timeout } }],
+        "workloads": [{ "log": {
+            "clients": 1, "rate": "10/s", "timeout": timeout, "retries": false,
+        } }],
         "end.heal_at": "20s",
         "measures": [
             { "name": "availability" },

@@ -60,7 +60,7 @@ fn a_milestone_that_is_due_after_the_end_is_still_checked() {
 #[test]
 fn a_patient_client_may_wait_for_its_own_timeout() {
     let settings = json!({
-        "workloads[0].log.timeout": "2min",
+        "workloads[0].log.timeout": "2min", "workloads[0].log.retries": false,
         "faults": [{ "loss": { "at": "4.9s", "chance": "100%" } }],
         "end.heal_at": "5s", "checks": [],
     });

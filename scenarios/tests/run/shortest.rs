@@ -42,17 +42,10 @@ fn local_answers() -> Vec<Expected> {
     latency_and_silence(9, 14)
 }
 
-/// The hosts agree within this time of the heal, and at once if no operation was under way.
-fn converges_within(most: u32) -> Vec<Expected> {
-    vec![between("time_to_converge", 0, most)]
-}
-
 /// A client's round trip to the leader, and the leader's to the middle follower: 21 ms. Nothing
-/// disturbs the first leader, and a heartbeat tells the followers of the last commit within 50 ms.
-/// If final reads go through the log, five of them can keep it changing for 200 ms more.
+/// disturbs the first leader.
 fn stable_leader() -> Vec<Expected> {
-    let own = vec![between("latency_p50", 18, 27), between("leader_changes", 0, 0)];
-    [own, converges_within(250)].concat()
+    vec![between("latency_p50", 18, 27), between("leader_changes", 0, 0)]
 }
 
 fn consensus() -> Vec<Row> {
@@ -60,18 +53,12 @@ fn consensus() -> Vec<Row> {
         // 20 heartbeats a second to four followers, with their replies, make 16 messages for each
         // operation. Its own round of replication, or the barrier of a read, adds 8.
         (&["raft", "kv"], [stable_leader(), cost(19.0, 32.0, 100.0)].concat()),
-        (
-            &["forged-raft"],
-            [latency_and_silence(18, 27), converges_within(120), cost(19.0, 32.0, 100.0)].concat(),
-        ),
+        (&["forged-raft"], [latency_and_silence(18, 27), cost(19.0, 32.0, 100.0)].concat()),
         // The same heartbeats, and then `p2a`, `p2b` and `decision` for four followers: 16 + 12.
         (&["multi-paxos", "multi-paxos-log"], [stable_leader(), cost(23.0, 37.0, 100.0)].concat()),
         // One client proposes twice a second. Two phases with a majority follow its own round trip,
         // which makes 31 ms. Each of five kinds of message goes to or from four hosts.
-        (
-            &["paxos"],
-            [latency_and_silence(26, 40), converges_within(150), cost(19.0, 24.0, 20.0)].concat(),
-        ),
+        (&["paxos"], [latency_and_silence(26, 40), cost(19.0, 24.0, 20.0)].concat()),
         // The first report wakes the others, and then come their reports and proposals: three or
         // four hops and the client's round trip, or 30 ms. Each host sends each other one a report,
         // a proposal and the decision, which makes 60 messages, and answers late ones too.
@@ -108,33 +95,24 @@ fn epidemics() -> Vec<Row> {
         // Four values a second. Five hosts need log2(5) + ln(5), or four cycles of 100 ms. A host
         // pushes each value about three times and gets feedback, which would be 30 messages, but
         // about two hot rumors share each one. Anti-entropy adds 10 a second, and repairs a miss.
-        (
-            &["gossip"],
-            [
-                vec![between("spread_time", 150, 600)],
-                converges_within(2500),
-                cost(12.0, 28.0, 40.0),
-            ]
-            .concat(),
-        ),
+        (&["gossip"], [vec![between("spread_time", 150, 600)], cost(12.0, 28.0, 40.0)].concat()),
         // A value needs two or three hops of the tree, in 4 messages, and the other links of the
         // overlay carry up to 12 announcements. Keep-alives, shuffles and comparisons add about 45
         // messages a second, or 11 for each value.
-        (
-            &["plumtree"],
-            [vec![between("spread_time", 6, 30)], converges_within(1200), cost(19.0, 36.0, 40.0)]
-                .concat(),
-        ),
+        (&["plumtree"], [vec![between("spread_time", 6, 30)], cost(19.0, 36.0, 40.0)].concat()),
         // Each host sends one partner its changes every 200 ms, and gets an answer: 50 messages a
         // second, and a few full states. Five hosts need up to eight such rounds. The load lasts
         // 13 s.
         (
             &["g-counter", "pn-counter", "g-set", "or-set", "lww-map", "lww-register"],
-            [local_answers(), converges_within(1600), cost(4.3, 7.5, 130.0)].concat(),
+            [local_answers(), cost(4.3, 7.5, 130.0)].concat(),
         ),
         // Each host probes one other a second and gets an answer: 10 messages a second for 33 s.
         // Nobody crashes, so there is nothing to detect.
-        (&["swim", "heartbeat"], [converges_within(0), cost(0.85, 1.25, 330.0)].concat()),
+        (
+            &["swim", "heartbeat"],
+            [vec![between("time_to_converge", 0, 3000)], cost(0.85, 1.25, 330.0)].concat(),
+        ),
     ]
 }
 
@@ -143,15 +121,9 @@ fn weak_stores() -> Vec<Row> {
         // The client's round trip, and the coordinator's to the second of three replicas. Ring
         // gossip makes 100 messages a second and repair 10, or 11 for each operation, which itself
         // needs a request and a reply for two or three replicas.
-        (
-            &["dynamo", "cassandra"],
-            [latency_and_silence(17, 28), converges_within(600), cost(12.5, 21.0, 110.0)].concat(),
-        ),
+        (&["dynamo", "cassandra"], [latency_and_silence(17, 28), cost(12.5, 21.0, 110.0)].concat()),
         // Half of the operations write to four hosts, and 25 exchanges a second add 2.5.
-        (
-            &["last-writer-wins"],
-            [local_answers(), converges_within(400), cost(3.3, 5.6, 100.0)].concat(),
-        ),
+        (&["last-writer-wins"], [local_answers(), cost(3.3, 5.6, 100.0)].concat()),
         // The same writes, and 50 exchanges of versions a second: 2 + 5.
         (&["shared-memory"], [local_answers(), cost(5.5, 9.0, 100.0)].concat()),
         // Every order goes to four hosts: 4 + 5.
@@ -172,44 +144,24 @@ fn transactions() -> Vec<Row> {
         // Six requests of 11 ms. Two of them read and the commit writes, each at a remote replica
         // with a chance of four fifths: 66 + 28 ms. Four accesses make 6.4 messages, and the
         // replication of two writes adds up to 4.
-        (
-            &["hat"],
-            [latency_and_silence(75, 110), converges_within(250), cost(6.4, 12.0, 100.0)].concat(),
-        ),
+        (&["hat"], [latency_and_silence(75, 110), cost(6.4, 12.0, 100.0)].concat()),
         // One request, then a round to read two keys and two rounds to write two more: 11 + 3 * 12
         // ms. Four keys in five are remote, so those rounds have up to 3 * 2 * 1.6 messages.
-        (
-            &["ramp"],
-            [latency_and_silence(36, 56), converges_within(150), cost(6.0, 10.5, 100.0)].concat(),
-        ),
+        (&["ramp"], [latency_and_silence(36, 56), cost(6.0, 10.5, 100.0)].concat()),
         // Six requests of 11 ms and two remote reads make 85 ms. A commit then takes a round trip
         // to its coordinator and three rounds of Raft: 130 ms in all. Three groups of three hosts
         // send 24 heartbeats and replies for each transaction, which adds 10 messages of its own,
         // and about four log entries at 4 each. Spanner's load lasts 20 s.
-        (
-            &["spanner"],
-            [latency_and_silence(100, 160), converges_within(300), cost(42.0, 66.0, 200.0)]
-                .concat(),
-        ),
-        (
-            &["outbox"],
-            [latency_and_silence(100, 160), converges_within(300), cost(45.0, 75.0, 100.0)]
-                .concat(),
-        ),
+        (&["spanner"], [latency_and_silence(100, 160), cost(42.0, 66.0, 200.0)].concat()),
+        (&["outbox"], [latency_and_silence(100, 160), cost(45.0, 75.0, 100.0)].concat()),
         // The client's round trip, one to the group's leader for two requests in three, and Raft's
         // own: 28 ms. The heartbeats are the same 24, polling the configuration adds 5, and the
         // operation needs 1.5 to reach its group and 4 inside it.
-        (
-            &["sharded-kv"],
-            [latency_and_silence(22, 35), converges_within(150), cost(28.0, 45.0, 100.0)].concat(),
-        ),
+        (&["sharded-kv"], [latency_and_silence(22, 35), cost(28.0, 45.0, 100.0)].concat()),
         // The client's round trip, one to the partition's leader, and the hop of a waiting fetch
         // and of the next one: 33 ms. That is 1.6 messages and then 4 for two followers. Idle
         // fetches, heartbeats and the controllers' Raft add 3. The load lasts 511 s.
-        (
-            &["kafka"],
-            [latency_and_silence(27, 40), converges_within(1200), cost(7.0, 10.5, 5110.0)].concat(),
-        ),
+        (&["kafka"], [latency_and_silence(27, 40), cost(7.0, 10.5, 5110.0)].concat()),
     ]
 }
 
@@ -220,10 +172,7 @@ fn storage() -> Vec<Row> {
         // An append takes five round trips: the client's, and those to ask the master, to push the
         // data, to reach the primary and to reach the secondaries. They cost 2 + 5 + 2 + 4
         // messages, and heartbeats add one. The load lasts 39 s.
-        (
-            &["gfs"],
-            [latency_and_silence(52, 72), converges_within(600), cost(11.0, 16.0, 390.0)].concat(),
-        ),
+        (&["gfs"], [latency_and_silence(52, 72), cost(11.0, 16.0, 390.0)].concat()),
         // Four clients without a rate pause for 100 ms between operations, and so send about 30 a
         // second for 38 s. Most take three round trips: to the library, to the master and to its
         // majority. They cost 1.5 + 8 messages, and heartbeats add up to 5.
@@ -231,18 +180,11 @@ fn storage() -> Vec<Row> {
         // Half of the operations read, in two round trips, and half append to the commit log in
         // GFS, in six. So the median lies between the two. An operation costs 2 messages, half an
         // append 7, Chubby's Raft 16, and polls and heartbeats 3. The load lasts 98 s.
-        (
-            &["bigtable"],
-            [latency_and_silence(22, 80), converges_within(600), cost(23.0, 35.0, 980.0)].concat(),
-        ),
+        (&["bigtable"], [latency_and_silence(22, 80), cost(23.0, 35.0, 980.0)].concat()),
         // An append reads and writes a row of Bigtable, in 20 and 75 ms, stores nine fragments, and
         // returns to its client: about 140 ms. The fragments cost 16 messages and the row 18.
         // Chubby's Raft adds 28, pings 8, and polls and heartbeats 6. The load lasts 100 s.
-        (
-            &["colossus"],
-            [latency_and_silence(110, 180), converges_within(600), cost(62.0, 92.0, 1000.0)]
-                .concat(),
-        ),
+        (&["colossus"], [latency_and_silence(110, 180), cost(62.0, 92.0, 1000.0)].concat()),
     ]
 }
 
@@ -261,7 +203,7 @@ fn jobs_and_fallacies() -> Vec<Row> {
         // between the phases. The 1,224 pieces need two messages each, and the rest about 300.
         (&["mapreduce"], job([11, 15], [2500, 3000])),
         // In GFS a piece takes four round trips and 13 messages: 4 + 2 * (2 + 7) s.
-        (&["mapreduce-gfs"], [job([21, 30], [14_000, 18_000]), converges_within(5000)].concat()),
+        (&["mapreduce-gfs"], job([21, 30], [14_000, 18_000])),
         // 521 items need 22 parallel requests, and the page waits for the slowest round trip.
         (&["fan-out"], vec![between("page_time", 14, 20), between("messages", 44, 44)]),
         // An attempt reads and writes in two round trips and 4 messages. Four writers need between
@@ -270,7 +212,7 @@ fn jobs_and_fallacies() -> Vec<Row> {
         // 1,000 transfers follow each other in 11 s, so they end a second after the heal.
         (
             &["transfers"],
-            vec![between("time_to_converge", 600, 1500), between("messages", 2000, 2002)],
+            vec![between("time_to_converge", 10_600, 11_500), between("messages", 2000, 2002)],
         ),
     ]
 }

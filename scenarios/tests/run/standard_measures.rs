@@ -233,6 +233,7 @@ fn convergence_counts_from_the_end_of_the_last_fault_while_the_load_goes_on() {
     let time = |outage: &str, heal_at: &str| {
         let scenario = json!({
             "protocol": "raft", "network": { "latency": "5ms" }, "end": { "heal_at": heal_at },
+            "params": { "batch_max": 64 },
             "workloads": [{ "log": { "clients": 10, "rate": "100/s" } }],
             "faults": [{ "crash": { "at": "1s", "select": "follower", "for": outage } }],
         });
@@ -247,7 +248,8 @@ fn many_short_failovers_do_not_bury_a_long_one() {
     let record = run(json!({
         "protocol": "raft", "nodes": 3, "end": { "heal_at": "15s" },
         "faults": [
-            { "pause": { "every": { "period": "2s", "until": "7s" }, "select": "leader", "for": "1s" } },
+            { "pause": { "every": { "period": "2s", "until": "7s" }, "select": "leader",
+                         "for": "1s" } },
             { "crash": { "at": "9s", "select": "all", "for": "4s" } },
         ],
     }));

@@ -2,18 +2,24 @@
 
 use seedbed_format::Scenario;
 use seedbed_interface::Circumstance;
-use seedbed_sim::SimTime;
+use seedbed_sim::{HistoryEvent, SimTime};
 
 use super::MeasuredRun;
-use super::latency::Demand;
+use super::standard::TIME_TO_CONVERGE;
 use crate::faults::FaultInjector;
 use crate::world::World;
 
-/// The interval that the convergence time of a run measures. It begins when the last fault ends, or
-/// at the start of a run without faults.
-#[derive(Clone, Copy)]
-pub(crate) struct ConvergenceInterval {
-    start: SimTime,
+const NO_FAULT: &str = "no fault happened";
+
+/// The interval that the convergence time of a run measures.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ConvergenceInterval {
+    /// It begins when the last fault ends.
+    AfterFaults,
+    /// Without faults, it begins at this heal, which has stopped the clients' writes.
+    AfterLoad(SimTime),
+    /// Without either, it begins with the run.
+    FromStart,
 }
 
 impl ConvergenceInterval {
@@ -21,72 +27,96 @@ impl ConvergenceInterval {
     /// describes a state. An event that has happened once says nothing about the end of a fault.
     pub(crate) fn of(world: &World, injector: &FaultInjector) -> Option<Self> {
         let awaits_heal = injector.heal_at().is_some() && !injector.has_healed();
-        let is_known = !awaits_heal && !world.vocabulary.convergence_after_heal.is_empty();
-        is_known.then(|| ConvergenceInterval { start: world.milestones().convergence().since })
+        if awaits_heal || world.vocabulary.convergence_after_heal.is_empty() {
+            return None;
+        }
+        if injector.active.log.spans.iter().any(|span| span.onset().is_some()) {
+            return Some(Self::AfterFaults);
+        }
+        let heal = injector.heal_at().filter(|_| last_write(world).is_some());
+        Some(heal.map_or(Self::FromStart, Self::AfterLoad))
     }
 
-    /// The time from which a deadline counts. Hosts that have caught up with the last fault get the
-    /// same time again to agree on the last writes of the load.
-    pub(crate) fn start(self, world: &World) -> SimTime {
-        let has_caught_up = world.milestones().convergence().until.is_some();
-        world.finals.begun_at.filter(|_| has_caught_up).unwrap_or(self.start)
+    /// The time from which a deadline counts. Hosts that have caught up before the heal get the
+    /// same time again to agree after it.
+    pub(crate) fn start_of_deadline(self, world: &World) -> SimTime {
+        let times = world.milestones().convergence();
+        match (self, world.finals.begun_at) {
+            (Self::AfterLoad(heal), _) => heal,
+            (_, Some(heal)) if times.until.is_some() => heal,
+            _ => times.since,
+        }
     }
 
     /// Whether the hosts must still converge. Those outside a healed core need not.
-    pub(crate) fn is_open(world: &World, scenario: &Scenario) -> bool {
-        end_of_convergence(world).is_none() && !scenario.has_circumstance(Circumstance::CoreOnly)
+    pub(crate) fn is_open(self, world: &World, scenario: &Scenario) -> bool {
+        self.end(world).is_none() && !scenario.has_circumstance(Circumstance::CoreOnly)
+    }
+
+    /// Hosts that have caught up once have not converged if they never agree after the heal.
+    fn end(self, world: &World) -> Option<SimTime> {
+        let names = &world.vocabulary.convergence_after_heal;
+        let mut agreed_at = SimTime::ZERO;
+        if world.finals.begun_at.is_some() {
+            for times in world.milestones().times().filter(|times| names.contains(&times.name)) {
+                agreed_at = agreed_at.max(times.after_heal?);
+            }
+        }
+        match self {
+            Self::AfterLoad(_) => Some(agreed_at),
+            Self::AfterFaults | Self::FromStart => world.milestones().convergence().until,
+        }
     }
 }
 
-/// Hosts that have caught up once have not converged if they never agree after the heal.
-fn end_of_convergence(world: &World) -> Option<SimTime> {
-    let names = &world.vocabulary.convergence_after_heal;
-    let mut milestones = world.milestones().times().filter(|times| names.contains(&times.name));
-    let agree = world.finals.begun_at.is_none() || milestones.all(|one| one.after_heal.is_some());
-    world.milestones().convergence().until.filter(|_| agree)
+/// When the workloads or the script last sent an operation that is not a read.
+fn last_write(world: &World) -> Option<SimTime> {
+    let write = world.records().iter().rfind(|record| match &record.event {
+        HistoryEvent::Invoke { op, .. } => !record.last && !world.service.is_read(op),
+        HistoryEvent::Ok(_) | HistoryEvent::Fail | HistoryEvent::Info => false,
+    });
+    write.map(|record| record.time)
 }
 
 /// The convergence time in nanoseconds. It is infinite if the hosts never converged.
-pub(super) fn convergence_time(
-    run: &MeasuredRun<'_>,
-    demand: &Demand,
-) -> Result<f64, &'static str> {
-    let world = run.world;
-    let start = match ConvergenceInterval::of(world, run.injector) {
-        Some(interval) => interval.start,
-        None if world.vocabulary.convergence_after_heal.is_empty() => {
-            return Err("the protocol has no state in which its hosts agree");
+pub(super) fn convergence_time(run: &MeasuredRun<'_>) -> Result<f64, &'static str> {
+    let (world, scenario) = (run.world, run.scenario);
+    let interval = ConvergenceInterval::of(world, run.injector);
+    let interval = interval.ok_or("the run ended before its faults did")?;
+    let times = world.milestones().convergence();
+    // A time of another kind must not appear beside those after a fault, or where nobody asked.
+    let is_baseline = interval != ConvergenceInterval::AfterFaults && !scenario.faults.is_empty();
+    let start = match interval {
+        _ if is_baseline && !scenario.has_check(TIME_TO_CONVERGE) => return Err(NO_FAULT),
+        ConvergenceInterval::AfterLoad(heal) if scenario.wants_measure(TIME_TO_CONVERGE) => heal,
+        ConvergenceInterval::AfterLoad(_) if !interval.is_open(world, scenario) => {
+            return Err(NO_FAULT);
         }
-        None => return Err("the run ended before its faults did"),
+        _ => times.since,
     };
-    let (times, writes) = (world.milestones().convergence(), demand.period_of_writes());
-    let Some(end) = end_of_convergence(world) else {
-        if times.awaits_only_data && writes.is_none() {
+    let Some(end) = interval.end(world) else {
+        if times.awaits_only_data && times.until.is_none() && last_write(world).is_none() {
             return Err("no client wrote anything for the hosts to agree on");
         }
-        if !ConvergenceInterval::is_open(world, run.scenario) {
+        if !interval.is_open(world, scenario) {
             return Err("the hosts outside the healed core need not agree");
         }
         return Ok(f64::INFINITY);
     };
-    if let Some((first_write, last_write)) = writes.filter(|_| times.needed_equality) {
-        if start == SimTime::ZERO && end <= first_write {
-            return Err("no fault happened, and the hosts agreed before the first write");
-        }
-        // Most of the time would then be the length of the load.
-        let has_waited_for_heal = world.finals.begun_at.is_some_and(|heal| heal <= end);
-        let last_write = last_write.clamp(start, end);
-        if has_waited_for_heal && last_write - start > end - last_write {
-            return Err(
-                "the hosts never agreed while clients wrote; heal when the last fault ends",
-            );
-        }
+    let has_waited_for_heal = world.finals.begun_at.is_some_and(|heal| heal <= end);
+    if times.needed_equality
+        && has_waited_for_heal
+        && let Some(write) = last_write(world).map(|write| write.clamp(start, end))
+        && write - start > end - write
+    {
+        // Most of the time would be the length of the load.
+        return Err("the hosts never agreed while clients wrote; heal when the last fault ends");
     }
     Ok((end - start).as_nanos() as f64)
 }
 
 /// Whether the hosts have converged, or need not.
 pub(super) fn has_converged(run: &MeasuredRun<'_>) -> bool {
-    ConvergenceInterval::of(run.world, run.injector).is_none()
-        || !ConvergenceInterval::is_open(run.world, run.scenario)
+    let interval = ConvergenceInterval::of(run.world, run.injector);
+    interval.is_none_or(|interval| !interval.is_open(run.world, run.scenario))
 }

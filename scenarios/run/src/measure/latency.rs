@@ -208,13 +208,6 @@ impl Demand {
         (unanswered * 1000 > timings.len() as u64 * (1000 - thousandths)).then_some(unanswered)
     }
 
-    /// When the first and the last operation that is not a read were sent.
-    pub(super) fn period_of_writes(&self) -> Option<(SimTime, SimTime)> {
-        let writes = self.requests.iter().filter(|timing| !timing.is_read);
-        let times = writes.map(|timing| timing.sent);
-        times.clone().min().zip(times.max())
-    }
-
     /// The requests with an unknown outcome, including those that are still in flight.
     pub(super) fn unknown_outcomes(&self) -> usize {
         self.requests.iter().filter(|timing| timing.is_unknown).count()

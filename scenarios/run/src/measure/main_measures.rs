@@ -42,8 +42,7 @@ impl MainMeasure {
         let mut all: Vec<MainMeasure> = words.main_measures.iter().map(describe).collect();
         if !words.convergence_after_heal.is_empty() {
             let milestones = words.convergence_after_heal.join(" and ");
-            let about =
-                format!("the time from the last fault, or else from the start, until {milestones}");
+            let about = format!("the time from the end of the last fault until {milestones}");
             all.push(MainMeasure { name: TIME_TO_CONVERGE.to_owned(), about });
         }
         all.extend(COSTS.iter().map(describe));

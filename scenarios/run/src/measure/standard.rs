@@ -157,8 +157,8 @@ pub const STANDARD_MEASURES: &[StandardMeasure] = &[
     .needs(MeasureNeed::Clients),
     of_run(
         TIME_TO_CONVERGE,
-        convergence_time,
-        "the time from the end of the last fault, or else from the start, until the hosts agree",
+        |run, _| convergence_time(run),
+        "the time from the end of the last fault (or else of the load) until the hosts agree",
     )
     .needs(MeasureNeed::Convergence),
     of_clients("operations_ok", Successes, "successful operations, without the final reads"),

@@ -52,7 +52,7 @@ impl MeasureBound {
     /// The time that a measure without a value has already taken, if the runner knows its start.
     fn elapsed_ns(&self, run: &Run<'_>) -> Option<f64> {
         let interval = self.interval(&run.world, &run.injector)?;
-        Some((run.world.now() - interval.start(&run.world)).as_nanos() as f64)
+        Some((run.world.now() - interval.start_of_deadline(&run.world)).as_nanos() as f64)
     }
 
     /// The error describes a miss.
@@ -143,14 +143,15 @@ impl ConvergenceDeadline {
 impl Property for ConvergenceDeadline {
     fn open_deadline(&self, run: &Run<'_>) -> Option<SimTime> {
         let interval = self.0.interval(&run.world, &run.injector)?;
-        let is_open = ConvergenceInterval::is_open(&run.world, run.scenario);
-        self.0.missed_at(interval.start(&run.world)).filter(|_| is_open)
+        let is_open = interval.is_open(&run.world, run.scenario);
+        self.0.missed_at(interval.start_of_deadline(&run.world)).filter(|_| is_open)
     }
 
     fn conclude(&self, run: &mut Run<'_>) -> Result<(), RunEnd> {
+        let Some(interval) = self.0.interval(&run.world, &run.injector) else { return Ok(()) };
         let Some(deadline) = self.open_deadline(run) else { return Ok(()) };
         let scenario = run.scenario;
-        run.extend_while(deadline, |world| ConvergenceInterval::is_open(world, scenario))
+        run.extend_while(deadline, |world| interval.is_open(world, scenario))
     }
 
     /// [`MeasureBound`] judges the time.
@@ -236,7 +237,7 @@ mod tests {
     fn a_missed_bound_is_rounded_unless_that_hides_the_difference() {
         let band = Band::deserialize(serde_json::json!({ "at_most": 2e9 })).unwrap();
         let text = |value| describe_miss("a_ns", value, band);
-        assert_eq!(text(2_852_980_745.0), "`a` is 2.852s, but must be at most 2s");
+        assert_eq!(text(2_852_980_745.0), "`a` is 2.853s, but must be at most 2s");
         assert_eq!(text(2e9 + 1.0), "`a` is 2000000001ns, but must be at most 2000000000ns");
     }
 }

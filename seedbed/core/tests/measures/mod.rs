@@ -43,21 +43,22 @@ fn a_sweep_prints_its_main_measure_and_opens_its_page_with_it() {
 #[test]
 fn a_table_says_when_a_run_counts_several_times() {
     let folder = tempfile::tempdir().unwrap();
-    let text = run(folder.path(), "sweep raft/quickstart --seeds 3 --vary nodes=3,5", 0);
-    assert!(text.contains(r#"For "failover_time", every occurrence counts"#), "{text}");
+    std::fs::write(folder.path().join("a.json"), r#"{ "protocol": "gossip" }"#).unwrap();
+    let text = run(folder.path(), "sweep a.json --seeds 3 --vary nodes=3,5", 0);
+    assert!(text.contains(r#"For "spread_time", every occurrence counts"#), "{text}");
 }
 
 #[test]
-fn each_loss_of_a_leader_counts_and_a_percentile_needs_enough_of_them() {
+fn each_run_has_one_failover_time_and_a_percentile_needs_enough_of_them() {
     let folder = tempfile::tempdir().unwrap();
     let text = run(folder.path(), "sweep raft/quickstart --seeds 3 --out few", 0);
-    assert!(opening(folder.path(), "few").contains("occurrences (of 6)"));
+    assert!(opening(folder.path(), "few").contains("runs (of 3)"));
     assert!(!text.contains("p99"), "{text}");
     assert!(run(folder.path(), "sweep raft/quickstart", 0).contains("p99"));
 }
 
 #[test]
-fn the_time_to_converge_includes_the_hosts_that_the_heal_restarts() {
+fn the_time_to_converge_includes_the_hosts_that_restart() {
     let folder = tempfile::tempdir().unwrap();
     let time = |fault: &str| {
         write_raft(folder.path(), fault);
@@ -65,7 +66,7 @@ fn the_time_to_converge_includes_the_hosts_that_the_heal_restarts() {
         number(&json, "time_to_converge_ns").unwrap()
     };
     assert!(time(r#"{ "crash": { "at": "3s", "select": "follower" } }"#) > 0.0);
-    assert_eq!(time(r#"{ "crash": { "at": "3s", "select": "follower", "for": "1s" } }"#), 0.0);
+    assert!(time(r#"{ "crash": { "at": "3s", "select": "follower", "for": "1s" } }"#) > 0.0);
 }
 
 #[test]

@@ -59,7 +59,8 @@ fn a_time_after_the_heal_counts_from_the_end_of_the_last_fault() {
 
 #[test]
 fn the_terminal_the_page_the_csv_files_and_compare_agree_also_after_a_merge() {
-    let folder = folder_with(r#"{ "protocol": "gossip", "measures": ["spread_time", "messages"] }"#);
+    let folder =
+        folder_with(r#"{ "protocol": "gossip", "measures": ["spread_time", "messages"] }"#);
     let run = |command: &str| run(folder.path(), command, 0);
     let whole = run("sweep a.json --seeds 8 --out whole");
     run("sweep a.json --seeds 8 --shard 1/2 --out one");
@@ -81,7 +82,9 @@ fn the_terminal_the_page_the_csv_files_and_compare_agree_also_after_a_merge() {
         values.sort_by(f64::total_cmp);
         values[values.len().div_ceil(2) - 1]
     });
-    for (name, median) in [("spread_time", format!("{time:.0} ms")), ("messages", count.to_string())] {
+    for (name, median) in
+        [("spread_time", format!("{time:.0} ms")), ("messages", count.to_string())]
+    {
         for text in [&whole, &merged, &compared] {
             let row = text.lines().find(|line| line.trim_start().starts_with(&format!("{name} ")));
             let values = row.unwrap().trim_start()[name.len()..].trim_start();
@@ -126,7 +129,7 @@ fn a_neutral_value_is_a_baseline_only_if_it_is_chosen() {
     );
     let text = run(folder.path(), "sweep a.json --seeds 2 --vary faults[0].pause.for=0s,2s", 0);
     let [_, _, baseline, paused] = table(&text)[..] else { panic!("{text}") };
-    assert!(baseline.contains("did not happen") && !paused.contains("did not"), "{text}");
+    assert!(baseline.matches("no value").count() == 2 && !paused.contains("no value"), "{text}");
     run(folder.path(), "run a.json", 3);
     run(folder.path(), "sweep a.json --vary faults[0].pause.at=1s,2s", 3);
 }

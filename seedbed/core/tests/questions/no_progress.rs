@@ -16,7 +16,7 @@ fn the_table_the_plot_and_the_reports_show_the_point() {
     for (command, out) in [("sweep a.json", "out"), ("merge 1 2", "merged")] {
         let text = run(folder, &format!("{command} --out {out} --junit {out}.xml"), 0);
         let row = |latency| text.lines().find(|line| line.starts_with(latency)).expect(&text);
-        assert!(row("| 900ms").contains("| no progress |"), "{text}");
+        assert!(row("| 900ms").contains("| no progress in 2 of 2 runs |"), "{text}");
         assert!(!row("| 5ms").contains("no progress"), "{text}");
         assert!(text.contains("PASS (2 of 4 seeds passed, 2 made no progress"), "{text}");
         assert!(
@@ -24,10 +24,12 @@ fn the_table_the_plot_and_the_reports_show_the_point() {
             "{text}"
         );
 
-        assert!(read(folder, &format!("{out}/plot.svg")).contains("no progress"));
+        assert!(read(folder, &format!("{out}/plot.svg")).contains("no value"));
         let page = opening(folder, out);
         assert!(page.contains("<h1>a: how does latency p50 depend on network latency?</h1>"));
-        assert!(page.contains("<td>no progress</td>") && !page.contains("throughout"));
+        assert!(
+            page.contains("<td>no progress in 2 of 2 runs</td>") && !page.contains("throughout")
+        );
         let junit = read(folder, &format!("{out}.xml"));
         assert!(junit.contains(r#"tests="2" skipped="1" failures="0" errors="0""#), "{junit}");
     }

@@ -172,7 +172,7 @@ fn results_keep_their_verdicts_and_their_figures() {
         assert_has(&table, &["spread_time_p50", "| one partner    | 4     | 191 ms", "247 ms"]);
         assert_has(&read(folder.path(), "page.html"), &["gossip", "three partners"]);
         run(folder.path(), "report results/summary.json --html summary.html", 0);
-        assert_has(&read(folder.path(), "summary.html"), &["three partners", "55.7 ms"]);
+        assert_has(&read(folder.path(), "summary.html"), &["three partners", "55.6 ms to 55.8 ms"]);
 
         // Merging one folder rewrites it in the current format.
         run(folder.path(), "merge results --out new", if commit == EARLIER { 5 } else { 0 });

@@ -240,6 +240,7 @@ impl TestableService for Membership {
     const ABOUT: &'static str =
         "cluster membership: hosts join and leave, and each keeps a member list";
     const EXAMPLES: &'static [&'static str] = &["members", "leave", "join"];
+    const IS_READ: Option<fn(&Self::Op) -> bool> = Some(|op| matches!(op, MembershipOp::Members));
     const MAIN_MEASURES: &'static [&'static str] = &["full_detection_ns"];
 
     compile_once!();
