@@ -1,5 +1,6 @@
 //! The paper's measures: residue, traffic, delay, distance and death certificates.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use seedbed_common::parts::host_set::HostSet;
@@ -34,6 +35,8 @@ struct RumorMeasure {
     metric: RumorMetric,
     /// `None` until a value is published.
     spread: Option<RumorSpread>,
+    /// All values so far.
+    values: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -48,7 +51,7 @@ struct RumorSpread {
 
 impl RumorMeasure {
     fn new(metric: RumorMetric) -> RumorMeasure {
-        RumorMeasure { metric, spread: None }
+        RumorMeasure { metric, spread: None, values: BTreeSet::new() }
     }
 }
 
@@ -65,7 +68,7 @@ impl Measure<Gossip> for RumorMeasure {
         match self.metric {
             RumorMetric::Residue => "the share of hosts that never received the first value",
             RumorMetric::Traffic => {
-                "accepted rumor messages per host, without polls, feedback and anti-entropy"
+                "accepted rumor messages per host and value, without polls, feedback or repairs"
             }
             RumorMetric::LastDelay => "the time until the first value reached its last recipient",
         }
@@ -77,6 +80,7 @@ impl Measure<Gossip> for RumorMeasure {
 
     fn observe(&mut self, seen: &Observation<'_, Gossip>, world: &View<'_, Gossip>) {
         let Observation::Delivered { host, item: &value } = *seen else { return };
+        self.values.insert(value);
         let spread = self.spread.get_or_insert_with(|| RumorSpread {
             value,
             published_at: world.now(),
@@ -101,7 +105,9 @@ impl Measure<Gossip> for RumorMeasure {
             // Refused contacts do not count as traffic.
             RumorMetric::Traffic => {
                 let sent = &run.messages.by_kind;
-                (sent[RUMORS_KIND] as f64 - sent[REFUSED_KIND] as f64) / hosts
+                (sent[RUMORS_KIND] as f64 - sent[REFUSED_KIND] as f64)
+                    / hosts
+                    / self.values.len() as f64
             }
             RumorMetric::LastDelay if spread.reached.count() <= 1 => return None,
             RumorMetric::LastDelay => spread.last_delay.as_nanos() as f64,

@@ -130,6 +130,8 @@ pub struct Vocabulary {
     pub convergence: Vec<&'static str>,
     /// Those of them that should hold again after the heal. A reported event need not recur.
     pub convergence_after_heal: Vec<&'static str>,
+    /// Whether one of those can tell that the hosts have caught up while clients write.
+    pub converges_under_load: bool,
     /// The milestones that mean that one host has converged. The run as a whole never reaches them.
     pub host_convergence: Vec<NameAndAbout>,
     /// The invariants, which hold after every event.

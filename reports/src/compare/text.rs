@@ -103,16 +103,21 @@ fn table(group: &GroupComparison) -> String {
     let head = ["", "runs", "", "median", "", "ratio", "", "mean", "", "ratio", ""];
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for compared in &group.quantities {
-        let show = |number: Option<f64>| {
-            number.map_or_else(|| "-".to_owned(), |number| format_value(&compared.name, number))
+        // A side that has values lacks a statistic only if some intervals never ended.
+        let show = |numbers: [Option<f64>; 2]| {
+            [0, 1].map(|side| match numbers[side] {
+                Some(number) => format_value(&compared.name, number),
+                None if compared.runs[side] > 0 => "never".to_owned(),
+                None => "-".to_owned(),
+            })
         };
         let has_all = compared.runs == group.runs;
         let runs = compared.runs.map(|runs| if has_all { String::new() } else { runs.to_string() });
         let mut row = vec![measure_name(&compared.name).to_owned()];
         row.extend(runs);
-        row.extend(compared.median.map(show));
+        row.extend(show(compared.median));
         row.extend(show_ratio(compared.median_ratio));
-        row.extend(compared.mean.map(show));
+        row.extend(show(compared.mean));
         row.extend(show_ratio(compared.mean_ratio));
         rows.push(row);
     }

@@ -132,7 +132,9 @@ pub(super) fn against(
         (true, _) => Scale::Logarithmic,
         // The error band of a small probability can reach zero, which a log scale would distort.
         (false, PlotStatistic::Mean) => Scale::Linear,
-        (false, PlotStatistic::Median) if follows_factors(&curves) || is_squeezed(&curves) => {
+        (false, PlotStatistic::Median)
+            if follows_factors(&curves, &across) || is_squeezed(&curves) =>
+        {
             Scale::Logarithmic
         }
         (false, PlotStatistic::Median) => Scale::Auto,
@@ -141,7 +143,8 @@ pub(super) fn against(
     let title = drawn.and_then(|drawn| drawn.title.clone());
     let title =
         title.unwrap_or(format!("{}, by {}", titles::title(quantity), context.field_title(path)));
-    let y = Axis::new(unit.label(&titles::label(quantity)), scale).rounded(context.is_rounded());
+    let y = Axis::new(unit.label(&titles::label(quantity)), scale)
+        .rounded(context.is_rounded(quantity));
     Figure {
         curves,
         moments: missing_points(context, quantity, path, statistic, &across),
@@ -155,15 +158,17 @@ pub(super) fn against(
 /// Whether the parameter grows by factors, and some curve changes at least like its square root.
 /// Against a logarithmic x axis alone, a cost that is proportional to the hosts would look
 /// exponential. A slower curve keeps its linear y axis, on which log n is a straight line.
-fn follows_factors(curves: &[Curve]) -> bool {
+fn follows_factors(curves: &[Curve], across: &ParameterAxis) -> bool {
     let ratio = |values: &[f64]| match distinct(values)[..] {
         [lowest, .., highest] if lowest > 0.0 => highest / lowest,
         _ => 1.0,
     };
+    let tried = Vec::from_iter(across.places.iter().map(|(_, place)| *place));
+    let is_logarithmic = grows_by_factors(&tried) || ratio(&tried) >= 100.0;
     curves.iter().any(|curve| {
         let (places, values): (Vec<f64>, Vec<f64>) =
             curve.points.iter().map(|point| (point.x, point.y)).unzip();
-        grows_by_factors(&places) && ratio(&values) >= ratio(&places).sqrt().max(4.0)
+        is_logarithmic && ratio(&values) >= ratio(&places).sqrt().max(4.0)
     })
 }
 
@@ -184,7 +189,8 @@ pub(super) fn side_by_side(context: &PlotContext<'_>, quantity: &Quantity) -> Fi
         context.name(&format!("{}-compared", titles::file_name(quantity))),
         titles::title(quantity),
         Axis::new("", Scale::Names(labels)),
-        Axis::new(unit.label(&titles::label(quantity)), Scale::Auto).rounded(context.is_rounded()),
+        Axis::new(unit.label(&titles::label(quantity)), Scale::Auto)
+            .rounded(context.is_rounded(quantity)),
     );
     let mut points = Vec::new();
     for (index, member) in context.members.iter().enumerate() {

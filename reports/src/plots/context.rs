@@ -4,6 +4,7 @@ use seedbed_scenarios::VecSet;
 use seedbed_scenarios::format::{PlotSpec, Selector, Study, VARIANT, VariedField};
 use seedbed_scenarios::load::{Convergence, Criteria};
 use seedbed_scenarios::sweep::{Description, in_words};
+use seedbed_scenarios::util::sample::Sample;
 use seedbed_scenarios::util::text::pluralize;
 use serde_json::Value;
 
@@ -400,9 +401,10 @@ impl<'a> PlotContext<'a> {
         main.iter().any(|measure| measure.is_cost() && measure.name == quantity.key())
     }
 
-    /// Whether some group has its values only in histograms.
-    pub(super) fn is_rounded(&self) -> bool {
-        self.members.iter().any(|member| member.group.is_rounded())
+    /// Whether some group has the values of this quantity only in a histogram.
+    pub(super) fn is_rounded(&self, quantity: &Quantity) -> bool {
+        let mut samples = self.members.iter().filter_map(|member| member.group.sample(quantity));
+        samples.any(Sample::is_rounded)
     }
 
     /// The description of a measure as a sentence. Empty if the results have none.

@@ -64,7 +64,8 @@ pub(super) fn distribution(
     Figure {
         name: context.name(&titles::file_name(quantity)),
         title: drawn.and_then(|drawn| drawn.title.clone()).unwrap_or(title),
-        x: Axis::new(unit.label(&titles::label(quantity)), scale).rounded(context.is_rounded()),
+        x: Axis::new(unit.label(&titles::label(quantity)), scale)
+            .rounded(context.is_rounded(quantity)),
         y: Axis::new(
             if has_repeats { "share of occurrences" } else { "share of runs" },
             Scale::Share,
@@ -120,7 +121,8 @@ pub(super) fn milestones(context: &PlotContext<'_>, quantities: &[Quantity]) -> 
         Figure {
             name: context.name(name),
             title: title.to_owned(),
-            x: Axis::new(unit.label(label), Scale::Auto).rounded(context.is_rounded()),
+            x: Axis::new(unit.label(label), Scale::Auto)
+                .rounded(sampled.iter().any(|one| one.sample.is_rounded())),
             y: Axis::new("share of runs", Scale::Share),
             curves,
             lanes: Vec::new(),

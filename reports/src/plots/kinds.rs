@@ -142,7 +142,8 @@ fn figure(context: &PlotContext<'_>, name: &str, title: &str, rows: &[CountRow<'
     let note = format!("Without the idle tail of each run. {spread}");
     let left_out = (members.len() < context.members.len())
         .then(|| format!("The first {GROUPS_MAX} of {} points.", context.members.len()));
-    let x = Axis::new("messages sent in a run", Scale::Auto).rounded(context.is_rounded());
+    let x = Axis::new("messages sent in a run", Scale::Auto)
+        .rounded(context.is_rounded(&Quantity::parse(MESSAGES)));
     let y = Axis::new("kind", Scale::Names(rows.iter().map(|row| row.name()).collect()));
     Figure {
         curves,

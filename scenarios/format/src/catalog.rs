@@ -229,6 +229,8 @@ pub struct ProtocolEntry {
     pub main_measures: &'static [&'static str],
     /// Whether it has milestones of convergence.
     pub converges: bool,
+    /// Whether it can do so while clients write.
+    pub converges_under_load: bool,
     /// Whether its service tells reads from writes.
     pub has_reads: bool,
     /// Supplies the fields that a scenario leaves out.

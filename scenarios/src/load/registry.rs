@@ -342,6 +342,7 @@ fn protocol_entry(protocol: Protocol) -> ProtocolEntry {
         invariants: entries(&words.invariants),
         measures,
         converges: !words.convergence_after_heal.is_empty(),
+        converges_under_load: words.converges_under_load,
         has_reads: service.has_reads(),
         schema: (info.options)(),
         params: Some(params_check(protocol)),

@@ -18,7 +18,12 @@ impl Observation {
     pub(super) fn all_in(record: &RunRecord, measure: &str) -> Vec<Observation> {
         let is_timed_out = record.timed_out.iter().any(|name| name == measure);
         let observe = |value| Observation { seed: record.seed, value, is_timed_out };
-        record.values(measure).into_iter().map(observe).collect()
+        let mut values = record.values(measure);
+        // A latency has no value if the clients gave up on every operation.
+        if is_timed_out && values.is_empty() {
+            values.push(None);
+        }
+        values.into_iter().map(observe).collect()
     }
 
     /// The lowest that the true value can be.
@@ -34,7 +39,8 @@ impl Observation {
 
 /// The reason why some of these values are uncertain.
 pub(super) fn describe_uncertainty(values: &[Observation]) -> String {
-    let unfinished = values.iter().filter(|one| one.value.is_none()).count() as u64;
+    let unfinished = values.iter().filter(|one| one.value.is_none() && !one.is_timed_out);
+    let unfinished = unfinished.count() as u64;
     if unfinished > 0 {
         return format!("{} never finished", count_of(unfinished, "case"));
     }

@@ -46,17 +46,19 @@ gets roles, and an input that lasts until the last fault has begun. A program ge
 its `params` name, and a server without a `client` gets none.
 
 The default heal comes after the last fault, once the protocol has had its time to recover, which is
-at least 10 s. MapReduce heals when its job is done, or after 10 minutes. If you measure
-`time_to_converge` and each fault has a `for`, the heal comes as soon as the last fault ends.
-Otherwise all points of a `vary` share the latest default end, and the largest default input.
+at least 10 s. MapReduce heals when its job is done, or after 10 minutes. If you measure a p99
+of the default workload and no fault has a `for`, that time is 100 s, and 1,000 s for a p999. All
+points of a `vary` share the latest default end, and the largest default input. The exception is
+`time_to_converge` for a protocol that cannot converge under load, unlike logs, gossip and CRDTs. If
+each fault has a `for`, its heal comes as soon as the last one ends.
 
 Clients retry a silent request wherever a workload has the option `retries`. A workload without a
 `timeout` gets at least 32 times a round trip and a sync, from the mean latencies of the network,
 its zones and the disks. Its usual timeout also grows with the protocol's, so Raft's clients wait
-6 s in place of 1 s if an election may take 2 s. Once such an exchange takes over 200 ms, the
-default workload has more clients for the same rate. Kafka and Chubby run on TCP in reality, so
-their `transport` is `stream`, unless the scenario is generated, has a script or a search, or
-duplicates messages.
+6 s in place of 1 s if an election may take 2 s. The default workload also allows for the fault
+`delay`, and has more clients for the same rate once such an exchange takes over 200 ms. Kafka and
+Chubby run on TCP in reality, so their `transport` is `stream`, unless the scenario is generated,
+has a script or a search, or duplicates messages.
 
 `vary` and `--set` also reach what the file leaves out. `workloads[0].kv.rate` changes the rate of
 the default workload, and `hosts[0].disk.latency` adds an entry for all hosts if `hosts` has none.";

@@ -41,6 +41,16 @@ fn the_default_timeout_suits_the_network_and_the_protocol() {
 }
 
 #[test]
+fn version_1_keeps_its_clients_in_a_default_workload_and_in_choices() {
+    assert_eq!(options_of(&json!({ "format_version": 1, "protocol": "kafka" }))["retries"], false);
+    assert_eq!(options_of(&json!({ "format_version": 1, "protocol": "raft" }))["retries"], true);
+    let choice = json!({ "$one_of": [{ "clients": 1 }, { "clients": 2 }] });
+    let file = json!({ "format_version": 1, "protocol": "raft", "workloads": [{ "log": choice }] });
+    let loaded = load(&file).unwrap_or_else(|errors| panic!("{errors}"));
+    assert_eq!(loaded.document.value()["workloads"][0]["log"]["$one_of"][1]["retries"], false);
+}
+
+#[test]
 fn default_clients_do_not_queue_in_a_slow_network() {
     let record = run(json!({
         "protocol": "raft", "network": { "latency": "250ms" }, "measures": ["success_share"],

@@ -63,7 +63,8 @@ struct Operation {
     sent: u64,
     ended: u64,
     outcome: String,
-    /// The position of its last line.
+    /// The positions of its first and its last line.
+    first_line: usize,
     line: usize,
 }
 
@@ -82,18 +83,33 @@ fn operations(lines: &[Value]) -> Vec<Operation> {
     let mut all = Vec::new();
     for (position, line) in lines.iter().enumerate() {
         if line["what"] == "invoke" {
-            invocations.insert(text(line, "operation"), line);
+            invocations.insert(text(line, "operation"), position);
         } else if line["what"] == "ended" {
-            let invocation = invocations[text(line, "operation")];
+            let first_line = invocations[text(line, "operation")];
+            let invocation = &lines[first_line];
             all.push(Operation {
                 client: text(line, "host").to_owned(),
                 is_read: !text(invocation, "text").starts_with("append"),
                 sent: time(invocation),
                 ended: time(line),
                 outcome: text(line, "kind").to_owned(),
+                first_line,
                 line: position,
             });
         }
+    }
+    all
+}
+
+/// Joins each request with the one that it replaces, which has ended on the line before.
+fn with_retries(requests: &[Operation]) -> Vec<Operation> {
+    let mut all: Vec<Operation> = Vec::new();
+    for request in requests {
+        let mut whole = request.clone();
+        if let Some(position) = all.iter().position(|one| one.line + 1 == request.first_line) {
+            whole.sent = all.remove(position).sent;
+        }
+        all.push(whole);
     }
     all
 }
@@ -112,22 +128,22 @@ fn durations(operations: &[&Operation]) -> Vec<u64> {
     operations.iter().map(duration).collect()
 }
 
-/// The clients have no rate and do not retry, so an operation is one request, and is due when it
-/// is sent.
-fn measures_of_clients(load: &[Operation]) -> BTreeMap<String, f64> {
+/// The clients have no rate, so an operation is due when it is first sent.
+fn measures_of_clients(requests: &[Operation]) -> BTreeMap<String, f64> {
     let mut measures = BTreeMap::new();
     let mut set = |key: &str, value: f64| measures.insert(key.to_owned(), value);
+    let load = with_retries(requests);
     let successes = Vec::from_iter(load.iter().filter(|one| one.is_ok()));
     let started = successes[0].ended;
     set("operations_ok", successes.len() as f64);
-    set("operations_info", load.iter().filter(|one| one.outcome == "info").count() as f64);
-    set("success_share", successes.len() as f64 / load.len() as f64);
+    set("operations_info", requests.iter().filter(|one| one.outcome == "info").count() as f64);
+    set("success_share", successes.len() as f64 / requests.len() as f64);
     let after_start = successes.iter().filter(|one| one.sent >= started).count();
     set("throughput", after_start as f64 * 1e9 / (HEAL_NS - started) as f64);
     let gaps = successes.windows(2).map(|pair| pair[1].ended - pair[0].ended);
     set("longest_silence_ns", gaps.max().unwrap() as f64);
 
-    let requests = durations(&Vec::from_iter(load));
+    let requests = durations(&Vec::from_iter(requests));
     set("service_time_p50_ns", quantile(requests.clone(), 0.5));
     set("service_time_p99_ns", quantile(requests, 0.99));
     let follows_success = |one: &&Operation| {
@@ -202,6 +218,19 @@ fn time_to_converge(lines: &[Value]) -> f64 {
     f64::INFINITY
 }
 
+/// The failover ends with the first commit after the leader's crash. It begins when the leader last
+/// served, which was between its last commit and its crash.
+fn limits_of_failover(lines: &[Value]) -> (u64, u64) {
+    let crash = lines.iter().position(|line| line["what"] == "crash").unwrap();
+    let is_delivery = |line: &&Value| line["what"] == "delivered";
+    let highest = lines[..crash].iter().filter(is_delivery).map(delivered_number).max().unwrap();
+    let first_of = |index| {
+        time(lines.iter().filter(is_delivery).find(|line| delivered_number(line) >= index).unwrap())
+    };
+    let end = first_of(highest + 1);
+    (end - time(&lines[crash]), end - first_of(highest))
+}
+
 fn assert_close(key: &str, seed: u64, measured: f64, expected: f64) {
     let is_close = (measured - expected).abs() <= 1e-9 * expected;
     assert!(is_close, "seed {seed}: `{key}` is {measured}, but should be {expected}");
@@ -210,8 +239,9 @@ fn assert_close(key: &str, seed: u64, measured: f64, expected: f64) {
 #[test]
 fn each_standard_measure_follows_from_the_trace() {
     for seed in 0..SEEDS {
+        let retries = seed >= SEEDS / 2;
         let workload =
-            json!({ "clients": 3, "reads": "30%", "retries": false, "timeout": "500ms" });
+            json!({ "clients": 3, "reads": "30%", "retries": retries, "timeout": "500ms" });
         let mut scenario = raft(seed, &workload);
         let (record, lines) = run(&scenario, seed, TraceLevel::Full);
         let mut load = operations(&lines);
@@ -222,6 +252,9 @@ fn each_standard_measure_follows_from_the_trace() {
         for (key, value) in &expected {
             assert_close(key, seed, record.measures[key], *value);
         }
+
+        let (least, most) = limits_of_failover(&lines);
+        assert!((least..=most).contains(&(record.measures["failover_time_ns"] as u64)));
 
         // A trace has no sizes. But each count of bytes must grow by the overhead of its messages.
         scenario["network"]["overhead"] = json!("100B");
@@ -274,7 +307,7 @@ fn quiet_scenarios(seed: u64) -> [Value; 3] {
 fn figures(scenario: &Value, seed: u64) -> Vec<(String, f64)> {
     let measures = run(scenario, seed, TraceLevel::Off).0.measures;
     let figures = Vec::from_iter(measures.into_iter().filter(|(key, _)| !key.ends_with("_sent")));
-    assert!(figures.len() >= 8, "{figures:?}");
+    assert!(figures.len() >= 7, "{figures:?}");
     figures
 }
 

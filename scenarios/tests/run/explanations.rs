@@ -188,7 +188,7 @@ fn the_state_shows_a_field_that_is_false_or_absent() {
 #[test]
 fn the_state_shows_an_entry_deep_in_a_log() {
     let explanation = explain_seed("raft/bugs/waiters-by-index", 3).explanation;
-    let entry = row_of(&explanation, "log.entries[327]");
+    let entry = row_of(&explanation, "log.entries[430]");
     assert!(entry.iter().all(|value| value.contains("payload no-op")), "{entry:?}");
 }
 
@@ -211,7 +211,7 @@ fn a_retry_shows_the_lost_reply_and_both_executions() {
 fn a_message_alone_leads_to_the_fields_and_their_writers() {
     let explanation = explain_seed("heartbeat/bugs/forgets-at-once", 1).explanation;
     assert_steps(&explanation, &["n10 as dead", "n10 as forgotten", "n10 as alive (version 13)"]);
-    assert_eq!(row_of(&explanation, "peers[n10]")[0], "n3 {count 13, status alive}");
+    assert_eq!(row_of(&explanation, "peers[n10]")[0], "n4 {count 13, status alive}");
 
     let explanation = explain_seed("gfs/bugs/lease-not-waited-out", 55).explanation;
     let holds = "holds the lease on chunk 3";
@@ -227,7 +227,7 @@ fn a_revived_value_shows_the_expired_certificate() {
 
 #[test]
 fn a_restart_says_what_the_power_failure_has_lost() {
-    let explanation = explain_seed("crdt/bugs/answers-before-disk", 14).explanation;
+    let explanation = explain_seed("crdt/bugs/answers-before-disk", 46).explanation;
     assert_steps(
         &explanation,
         &["fault: crash n4", "n4 restarts", "the power failure lost: write"],
@@ -255,8 +255,8 @@ fn a_run_without_progress_names_its_client_and_the_links_that_are_still_cut() {
 #[test]
 fn a_run_without_progress_shows_the_operation_that_a_host_still_holds() {
     let explanation = explain_seed("two-phase-commit/bugs/in-doubt-forgotten", 13).explanation;
-    assert!(row_of(&explanation, "transaction.id").contains(&"n2 c1#14".to_owned()));
-    assert_steps(&explanation, &["c1#14", "c1 sends client-request"]);
+    assert!(row_of(&explanation, "transaction.id").contains(&"n2 c2#13".to_owned()));
+    assert_steps(&explanation, &["c2#13", "c3 sends client-request"]);
 }
 
 #[test]

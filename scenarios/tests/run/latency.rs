@@ -44,7 +44,7 @@ fn operations_that_were_never_sent_count() {
     assert!((0.4..0.6).contains(&measures["availability"]), "{measures:?}");
     assert!(measures["success_share"] > 0.85, "{measures:?}");
     assert_eq!(measures["late_ok"], 0.0);
-    assert!(measures["late_ns"] > 4.0 * SECOND, "{measures:?}");
+    assert!(!measures.contains_key("late_ns"), "{measures:?}");
     assert!(measures["latency_p99_ns"] > 8.0 * SECOND, "{measures:?}");
     assert!(measures["service_time_p50_ns"] < 20.0 * MILLISECOND, "{measures:?}");
     assert_eq!(measures["service_time_p99_ns"], SECOND);

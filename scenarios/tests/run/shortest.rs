@@ -109,10 +109,7 @@ fn epidemics() -> Vec<Row> {
         ),
         // Each host probes one other a second and gets an answer: 10 messages a second for 33 s.
         // Nobody crashes, so there is nothing to detect.
-        (
-            &["swim", "heartbeat"],
-            [vec![between("time_to_converge", 0, 3000)], cost(0.85, 1.25, 330.0)].concat(),
-        ),
+        (&["swim", "heartbeat"], cost(0.85, 1.25, 330.0)),
     ]
 }
 
@@ -210,10 +207,7 @@ fn jobs_and_fallacies() -> Vec<Row> {
         // 4 and 4 + 3 + 2 + 1 attempts, and the last one up to four of 22 ms, with their pauses.
         (&["backoff"], vec![between("completion_time", 22, 220), between("messages", 16, 40)]),
         // 1,000 transfers follow each other in 11 s, so they end a second after the heal.
-        (
-            &["transfers"],
-            vec![between("time_to_converge", 10_600, 11_500), between("messages", 2000, 2002)],
-        ),
+        (&["transfers"], vec![between("messages", 2000, 2002)]),
     ]
 }
 

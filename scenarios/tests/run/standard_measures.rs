@@ -290,3 +290,70 @@ fn a_cluster_with_nothing_to_agree_on_has_no_convergence_time() {
     assert!(record.absent["time_to_converge_ns"].contains("no client wrote"));
     assert_eq!(record.absent["failover_time_ns"], "no leader was lost");
 }
+
+#[test]
+fn many_clients_with_an_even_rate_begin_at_once() {
+    let scenario = json!({
+        "protocol": "raft",
+        "workloads": [{ "log": { "clients": 100, "rate": "10/s", "even": true } }],
+        "faults": [{ "crash": { "at": "2s", "select": "follower:3", "for": "3s" } }],
+    });
+    assert!(measure("longest_silence_ns", scenario) > 2_800.0 * MILLISECOND);
+}
+
+#[test]
+fn the_backlog_of_a_writer_does_not_count_as_reads() {
+    let scenario = json!({
+        "protocol": "kv", "end": { "heal_at": "5s" },
+        "workloads": [
+            { "kv": { "clients": 10, "rate": "50/s", "mix": { "get": 1 } } },
+            { "kv": { "clients": 1, "rate": "200/s", "mix": { "put": 1 } } },
+        ],
+    });
+    assert!(measure("read_latency_p50_ns", scenario) < 40.0 * MILLISECOND);
+}
+
+#[test]
+fn the_start_up_is_an_outage_only_if_a_fault_has_held_it_up() {
+    let silence = |timeout: [&str; 2], fault: Value| {
+        let scenario = json!({
+            "protocol": "raft", "params": { "election_timeout": timeout }, "faults": [fault],
+            "workloads": [{ "log": { "clients": 10, "rate": "100/s" } }],
+            "end": { "heal_at": "4s" },
+        });
+        measure("longest_silence_ns", scenario) / MILLISECOND
+    };
+    let delay = json!({ "delay": { "at": "0s", "select": "n5", "by": "1ms" } });
+    assert!(silence(["1s", "2s"], delay) < 100.0);
+    let crash = json!({ "crash": { "at": "100ms", "select": ["n1", "n2", "n3"], "for": "700ms" } });
+    assert!(silence(["150ms", "300ms"], crash) > 700.0);
+}
+
+#[test]
+fn crashed_hosts_do_not_decide_the_spread_time() {
+    let times = |crash: Value| {
+        let scenario = json!({ "protocol": "gossip", "nodes": 10, "faults": [{ "crash": crash }] });
+        let values = run(scenario).values("spread_time_ns").into_iter();
+        Vec::from_iter(values.map(|time| time.expect("it has spread") / MILLISECOND))
+    };
+    assert!(times(json!({ "at": "1s", "select": "random:9" })).iter().all(|time| *time > 0.0));
+    let brief = times(json!({ "at": "2s", "select": "random:3", "for": "5s" }));
+    assert!(brief.iter().all(|time| *time < 5_000.0), "{brief:?}");
+}
+
+#[test]
+fn the_default_run_is_long_enough_for_a_named_percentile() {
+    let scenario = json!({ "protocol": "kv", "network": { "loss": "2%" } });
+    assert!(measure("latency_p99_ns", scenario) > 250.0 * MILLISECOND);
+    let record = run(json!({ "protocol": "kv", "measures": ["latency_p99"] }));
+    assert!(record.measures["operations_ok"] > 950.0);
+}
+
+#[test]
+fn default_clients_outlast_a_delay() {
+    let scenario = json!({
+        "protocol": "raft",
+        "faults": [{ "delay": { "at": "2s", "select": "leader", "by": "100ms", "for": "5s" } }],
+    });
+    assert!(measure("longest_silence_ns", scenario) < 600.0 * MILLISECOND);
+}

@@ -165,6 +165,12 @@ impl<N: Node> Milestone<N> {
         self.is_convergence
     }
 
+    /// Whether it has [`Milestone::catches_up`].
+    #[doc(hidden)]
+    pub fn has_catch_up(&self) -> bool {
+        self.catch_up.is_some()
+    }
+
     /// Whether this milestone is an event that nodes report, rather than a condition.
     #[doc(hidden)]
     pub fn is_reported(&self) -> bool {

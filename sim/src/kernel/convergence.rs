@@ -20,8 +20,8 @@ pub struct ConvergenceTimes {
     pub until: Option<SimTime>,
     /// Whether the hosts had to be equal at one instant, which a steady load can prevent.
     pub needed_equality: bool,
-    /// Whether all milestones that are still open compare the hosts' data.
-    pub awaits_only_data: bool,
+    /// Whether all milestones that are still open compare data, and no host has any.
+    pub lacks_data: bool,
 }
 
 /// The milestones of convergence that have not held since the latest call.
@@ -34,8 +34,15 @@ pub(crate) struct ConvergenceTracker<N: Node> {
 struct OpenMilestone<N: Node> {
     index: usize,
     digests: DigestCounts,
-    /// The condition of [`Milestone::catches_up`], and the hosts that have not met it.
-    catch_up: Option<(CatchUp<N>, BTreeSet<NodeId>)>,
+    /// Present once the hosts have booted, if the milestone has [`Milestone::catches_up`].
+    laggards: Option<Laggards<N>>,
+}
+
+/// The hosts that have yet to catch up.
+struct Laggards<N: Node> {
+    hosts: BTreeSet<NodeId>,
+    has_caught_up: CatchUp<N>,
+    has_any_caught_up: bool,
 }
 
 impl<N: Node> ConvergenceTracker<N> {
@@ -48,22 +55,13 @@ impl<N: Node> ConvergenceTracker<N> {
         milestones: &[Milestone<N>],
         hosts: usize,
         booting: BTreeSet<NodeId>,
-        world: &View<'_, N>,
     ) -> Self {
         let mut open = Vec::new();
         for (index, milestone) in milestones.iter().enumerate() {
-            if !milestone.is_convergence() || !milestone.is_run_level() || milestone.is_reported() {
-                continue;
+            if milestone.is_convergence() && milestone.is_run_level() && !milestone.is_reported() {
+                let digests = DigestCounts::of(milestone, hosts);
+                open.push(OpenMilestone { index, digests, laggards: None });
             }
-            let catch_up = milestone.catch_up.as_ref().map(|begin| {
-                let running = world.nodes().map(|(host, _)| host);
-                (begin(world), running.chain(booting.iter().copied()).collect())
-            });
-            open.push(OpenMilestone {
-                index,
-                digests: DigestCounts::of(milestone, hosts),
-                catch_up,
-            });
         }
         ConvergenceTracker { open, booting }
     }
@@ -87,34 +85,51 @@ impl<N: Node> ConvergenceTracker<N> {
         if !self.booting.is_empty() {
             return;
         }
-        let hosts = if has_booted || host.is_none() { world.members() } else { host.as_slice() };
+        let mut hosts = host.as_slice();
+        if has_booted || host.is_none() {
+            // The data that a host has recovered from its disk must spread too.
+            for open in &mut self.open {
+                open.laggards = Laggards::of(&milestones[open.index], world);
+            }
+            times.needed_equality = self.open.iter().all(|open| open.laggards.is_none());
+            hosts = world.members();
+        }
         self.open.retain_mut(|open| {
-            let has_caught_up = open.have_caught_up(hosts, world);
+            if open.laggards.as_mut().is_some_and(|laggards| laggards.are_gone(hosts, world)) {
+                return false;
+            }
             let rule = &milestones[open.index].rule;
-            let mut holds = |host: &NodeId| open.digests.holds_after(rule, world, *host, up);
-            let is_over = has_caught_up || hosts.iter().any(&mut holds);
-            times.needed_equality = !has_caught_up;
-            !is_over
+            let holds = hosts.iter().any(|host| open.digests.holds_after(rule, world, *host, up));
+            times.needed_equality |= holds && open.laggards.is_some();
+            !holds
         });
-        times.awaits_only_data = self.open.iter().all(|open| open.catch_up.is_some());
+        let lacks_data = |laggards: &Laggards<N>| !laggards.has_any_caught_up;
+        times.lacks_data =
+            self.open.iter().all(|open| open.laggards.as_ref().is_some_and(lacks_data));
         if self.open.is_empty() {
             times.until = Some(world.now());
         }
     }
 }
 
-impl<N: Node> OpenMilestone<N> {
-    /// Whether no host lags any more, now that `hosts` may have changed.
-    fn have_caught_up(&mut self, hosts: &[NodeId], world: &View<'_, N>) -> bool {
-        let Some((has_caught_up, lagging)) = &mut self.catch_up else { return false };
-        for host in hosts {
-            if lagging.contains(host)
-                && world.node(*host).is_some_and(|node| has_caught_up(*host, node))
+impl<N: Node> Laggards<N> {
+    fn of(milestone: &Milestone<N>, world: &View<'_, N>) -> Option<Self> {
+        let has_caught_up = milestone.catch_up.as_ref()?(world);
+        let hosts = world.nodes().map(|(host, _)| host).collect();
+        Some(Laggards { hosts, has_caught_up, has_any_caught_up: false })
+    }
+
+    /// Whether all have caught up, now that the hosts in `changed` may have.
+    fn are_gone(&mut self, changed: &[NodeId], world: &View<'_, N>) -> bool {
+        for host in changed {
+            if self.hosts.contains(host)
+                && world.node(*host).is_some_and(|node| (self.has_caught_up)(*host, node))
             {
-                lagging.remove(host);
+                self.hosts.remove(host);
+                self.has_any_caught_up = true;
             }
         }
-        lagging.is_empty() && world.nodes().next().is_some()
+        self.hosts.is_empty() && self.has_any_caught_up
     }
 }
 

@@ -181,8 +181,7 @@ impl<N: Node> MilestoneTracker<N> {
         nodes: &dyn NodeTable<N>,
         core: &mut Core,
     ) {
-        let world = core.view(nodes);
-        self.convergence = ConvergenceTracker::new(&self.milestones, self.hosts, booting, &world);
+        self.convergence = ConvergenceTracker::new(&self.milestones, self.hosts, booting);
         self.evaluate_convergence(None, nodes, core);
     }
 

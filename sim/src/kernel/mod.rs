@@ -387,8 +387,8 @@ impl Kernel {
         // Buggify injects faults, so it ends with them. Otherwise it could prevent all progress.
         self.core.shared.buggify = Buggify::OFF;
         self.core.healed_at = Some(self.core.now);
-        // Without clients, the work of a run is whatever its hosts do until the heal.
-        if self.history.records.is_empty() {
+        // Without any operation, the work of a run is whatever its hosts do until the heal.
+        if self.history.records.is_empty() && self.operators.is_empty() {
             self.core.record_activity();
         }
         self.announce_heal();

@@ -53,6 +53,10 @@ pub(crate) struct OperatorTable {
 }
 
 impl OperatorTable {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.requests.is_empty()
+    }
+
     /// Looks up a submission. An id from a corrupted message may not exist.
     fn submitted(&mut self, id: OpId) -> Option<&mut OperatorRequest> {
         let index = usize::try_from(id.number).ok()?.checked_sub(1)?;

@@ -25,6 +25,14 @@ impl HostSet {
         is_new
     }
 
+    /// Removes a host, if it is in the set.
+    pub fn remove(&mut self, host: NodeId) {
+        if self.contains(host) {
+            self.words[host.index() / 64] &= !(1 << (host.index() % 64));
+            self.count -= 1;
+        }
+    }
+
     /// Whether the set contains `host`.
     pub fn contains(&self, host: NodeId) -> bool {
         let word = self.words.get(host.index() / 64).copied().unwrap_or_default();

@@ -91,6 +91,7 @@ impl<P: Protocol> AnyProtocol for Typed<P> {
             words.milestones.push((milestone.name, milestone.about));
             if milestone.is_convergence() {
                 words.convergence.push(milestone.name);
+                words.converges_under_load |= milestone.has_catch_up();
                 if !milestone.is_reported() {
                     words.convergence_after_heal.push(milestone.name);
                 }

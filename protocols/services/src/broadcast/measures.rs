@@ -36,7 +36,7 @@ struct ReachMeasure {
 struct ValueProgress {
     begun: SimTime,
     last: SimTime,
-    /// The hosts that were up at the first delivery.
+    /// The hosts that were up at the first delivery, except those that crashed without the value.
     hosts: HostSet,
     /// The subset of `hosts` that has delivered the value.
     reached: HostSet,
@@ -59,7 +59,7 @@ impl ReachMeasure {
                 (value.last - value.begun).as_nanos() as f64
             }
         };
-        self.values.values().map(time).collect()
+        self.values.values().filter(|value| value.hosts.count() > 1).map(time).collect()
     }
 }
 
@@ -87,12 +87,18 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
     }
 
     fn watches(&self) -> Watch {
-        Watch::DELIVERED | Watch::REPLIED
+        Watch::DELIVERED | Watch::REPLIED | Watch::CRASHED
     }
 
     fn observe(&mut self, seen: &Observation<'_, N>, world: &View<'_, N>) {
         if let Observation::Replied { answer: Answer::Done(BroadcastRet::Withdrawn), .. } = seen {
             self.has_withdrawals = true;
+        }
+        if let Observation::Crashed { host } = *seen {
+            for value in self.values.values_mut().filter(|value| !value.reached.contains(host)) {
+                value.hosts.remove(host);
+            }
+            self.values.retain(|_, value| value.hosts.count() > 0);
         }
         let Observation::Delivered { host, item } = seen else { return };
         let now = world.now();
@@ -133,7 +139,8 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             ReachMetric::Median | ReachMetric::Spread if self.has_withdrawals => {
                 "a value was withdrawn"
             }
-            _ => "no value was published",
+            _ if self.values.is_empty() => "no value was published",
+            _ => "no other host was running",
         }
     }
 

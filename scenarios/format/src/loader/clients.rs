@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::catalog::Catalog;
+use crate::faults::FaultSpec;
 use crate::latency::Latency;
 use crate::spec::Scenario;
 use crate::units::Nanos;
@@ -68,7 +69,7 @@ fn slowness(scenario: &Scenario, catalog: &Catalog) -> u32 {
 }
 
 /// The mean time of the slowest round trip, with one sync. Single links do not count, because most
-/// operations need not wait for one distant host.
+/// operations need not wait for one distant host. The default workload also allows for `delay`.
 fn exchange_time(scenario: &Scenario) -> Duration {
     let mean = |latency: &Latency| Duration::from_nanos(latency.distribution().mean_ns());
     let network = &scenario.network;
@@ -77,6 +78,13 @@ fn exchange_time(scenario: &Scenario) -> Duration {
     if let Some(wan) = network.wan {
         for from in scenario.zones.keys() {
             latencies.extend(scenario.zones.keys().filter_map(|to| wan.latency(from, to)));
+        }
+    }
+    if scenario.defaulted.contains(&"workloads") {
+        for (_, fault) in scenario.all_faults() {
+            if let FaultSpec::Delay(delay) = fault {
+                latencies.push(&delay.by);
+            }
         }
     }
     let disks = scenario.hosts.iter().filter_map(|host| host.disk.as_ref()?.latency.as_ref());

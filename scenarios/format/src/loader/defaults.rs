@@ -15,7 +15,7 @@ use crate::error::Errors;
 use crate::faults::{FaultKind, FaultSpec, RandomKind, SequenceStep};
 use crate::hosts::{HostSet, Nodes};
 use crate::measure_names::{TIME_TO_CONVERGE, measure_name};
-use crate::migrate::write_old_defaults;
+use crate::migrate::{has_old_default, write_old_defaults};
 use crate::placement::Placement;
 use crate::spec::Scenario;
 use crate::units::Nanos;
@@ -39,7 +39,7 @@ pub(crate) fn decode_completed(
     let defaults = defaults_of(&written, &period, catalog);
     let has_streams = defaults.runs_on_streams && use_streams(&written, &mut document.value);
     let mut defaulted = Vec::new();
-    for (key, value) in missing_fields(&written, document, defaults, &period) {
+    for (key, value) in missing_fields(&written, document, catalog, defaults, &period) {
         document.value[key] = value;
         defaulted.push(key);
     }
@@ -88,6 +88,7 @@ fn use_streams(scenario: &Scenario, file: &mut Value) -> bool {
 fn missing_fields(
     scenario: &Scenario,
     document: &Document,
+    catalog: &Catalog,
     defaults: ScenarioDefaults,
     period: &FaultPeriod,
 ) -> Vec<(&'static str, Value)> {
@@ -103,7 +104,7 @@ fn missing_fields(
     if !scenario.script.is_empty() || !scenario.search.is_empty() {
         return fields;
     }
-    let end = Some(default_end(scenario, document.value(), &defaults, period));
+    let end = Some(default_end(scenario, document, catalog, &defaults, period));
     let ScenarioDefaults { inputs, workloads, .. } = defaults;
     for (key, default) in [("inputs", inputs), ("workloads", workloads), ("end", end)] {
         if let (true, Some(default)) = (document.value[key].is_null(), default) {
@@ -115,21 +116,27 @@ fn missing_fields(
 
 fn default_end(
     scenario: &Scenario,
-    written: &Value,
+    document: &Document,
+    catalog: &Catalog,
     defaults: &ScenarioDefaults,
     period: &FaultPeriod,
 ) -> Value {
-    let has_usual_work = match (written.get("workloads"), &defaults.workloads) {
+    let has_usual_work = match (document.value.get("workloads"), &defaults.workloads) {
         (Some(own), Some(usual)) => workload_names(own) == workload_names(usual),
         _ => true,
     };
     let after_faults = |time| whole_seconds(period.end.saturating_add(time));
-    let mut end = if heals_with_last_fault(scenario) {
+    let mut end = if heals_with_last_fault(scenario, document, catalog) {
         json!({ "heal_at": Nanos(period.end.as_nanos() as u64) })
     } else if let Some(milestone) = defaults.finished_when.filter(|_| has_usual_work) {
         json!({ "heal_at": after_faults(WORK_TIME_MAX), "heal_when": milestone })
     } else {
-        let aftermath = defaults.aftermath.unwrap_or_default().max(AFTERMATH_MIN);
+        let mut aftermath = defaults.aftermath.unwrap_or_default().max(AFTERMATH_MIN);
+        // The share of a passing fault would shrink in a longer run, so only a steady one grows.
+        let is_steady = period.end == period.last_start && document.value["workloads"].is_null();
+        if is_steady && !has_old_default(document, "end") {
+            aftermath = aftermath.max(time_for_percentiles(scenario));
+        }
         json!({ "heal_at": after_faults(aftermath) })
     };
     if let Some(settle) = defaults.settle {
@@ -138,14 +145,34 @@ fn default_end(
     end
 }
 
+/// The time in which the default load sends ten operations beyond each percentile that is named.
+fn time_for_percentiles(scenario: &Scenario) -> Duration {
+    let seconds = |name: &str| match name.rsplit_once('_') {
+        Some((_, "p99")) => 100,
+        Some((_, "p999")) => 1000,
+        _ => 0,
+    };
+    let all = scenario.measures.iter().map(|measure| seconds(measure_name(&measure.name)));
+    Duration::from_secs(all.max().unwrap_or(0))
+}
+
 fn workload_names(workloads: &Value) -> Vec<&String> {
     let entries = workloads.as_array().into_iter().flatten().filter_map(Value::as_object);
     entries.flat_map(|entry| entry.keys()).collect()
 }
 
 /// Whether the scenario asks how long the hosts need after its faults, and these end by themselves.
-/// The load then stops with them, because some protocols never converge while clients write.
-pub(super) fn heals_with_last_fault(scenario: &Scenario) -> bool {
+/// The load then stops with them, if the protocol could not converge while clients write.
+pub(super) fn heals_with_last_fault(
+    scenario: &Scenario,
+    document: &Document,
+    catalog: &Catalog,
+) -> bool {
+    let mut protocols = scenario.protocol.names().filter_map(|name| catalog.protocols.get(name));
+    if protocols.all(|protocol| protocol.converges_under_load) && !has_old_default(document, "end")
+    {
+        return false;
+    }
     let period = FaultPeriod::of_scenario(scenario);
     scenario.measures.iter().any(|measure| measure_name(&measure.name) == TIME_TO_CONVERGE)
         && scenario.faults.iter().all(|fault| fault.duration().is_some())

@@ -86,7 +86,8 @@ pub fn share_defaults(
     for (key, size_of) in [("end", length), ("inputs", file_count)] {
         let has_default = |point: &LoadedScenario| {
             let scenario = &point.scenario;
-            let is_fixed = key == "end" && defaults::heals_with_last_fault(scenario);
+            let is_fixed =
+                key == "end" && defaults::heals_with_last_fault(scenario, &point.document, catalog);
             scenario.defaulted.contains(&key) && scenario.template.is_none() && !is_fixed
         };
         let candidates = points.iter().filter(|point| has_default(point));

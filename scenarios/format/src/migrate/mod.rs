@@ -34,7 +34,7 @@ mod schema;
 mod slow;
 mod study;
 
-pub(crate) use self::defaults::write_old_defaults;
+pub(crate) use self::defaults::{has_old_default, write_old_defaults};
 pub use self::failure::{failure, recorded_scenario};
 pub use self::results::{results_header, results_row, summary};
 pub(crate) use self::scenario::ScenarioMigration;

@@ -70,6 +70,34 @@ fn rename_in_path(old: &Path) -> Path {
     new
 }
 
+/// Returns whether any speed was above 1. A list keeps only one of the values that are now equal.
+fn limit_speeds(value: &mut Value) -> bool {
+    let mut has_changed = false;
+    match value {
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                has_changed |= limit_speeds(item);
+            }
+            if has_changed {
+                items.dedup();
+            }
+        }
+        Value::Object(choice) => {
+            for inner in choice.values_mut() {
+                has_changed |= limit_speeds(inner);
+            }
+        }
+        _ => {
+            has_changed =
+                seedbed_interface::decode(value).is_ok_and(|own: Speed| own > Speed::FULL);
+            if has_changed {
+                *value = json!(1);
+            }
+        }
+    }
+    has_changed
+}
+
 struct SpeedRenamer<'a> {
     log: &'a mut MigrationLog,
     /// Whether the scenario states its version, or is part of a failure file or a shrunk run.
@@ -87,7 +115,11 @@ impl SpeedRenamer<'_> {
             }
             (["vary"], Value::Object(field)) if field.get("path").is_some_and(Value::is_string) => {
                 let path = current_path(field["path"].as_str().unwrap_or_default());
+                let is_renamed = field["path"] != path;
                 if let Some(values) = field.get_mut("values") {
+                    if is_renamed {
+                        self.remove_speedups(&place.key("values"), values);
+                    }
                     self.visit_at_path(&path, &place.key("values"), values);
                 }
                 field["path"] = path.into();
@@ -108,6 +140,9 @@ impl SpeedRenamer<'_> {
             self.rename(place, fields, OLD_KEY, NEW_KEY);
             if self.is_recorded && has_old_key {
                 self.remove_speedup(place, fields);
+                if let Some(choice) = fields.get_mut(NEW_KEY) {
+                    self.remove_speedups(&place.key(NEW_KEY), choice);
+                }
             }
         }
         for (key, field) in fields {
@@ -121,7 +156,11 @@ impl SpeedRenamer<'_> {
     /// Visits an object that maps paths to their values.
     fn visit_settings(&mut self, place: &Path, settings: &mut Map<String, Value>) {
         for old in Vec::from_iter(settings.keys().cloned()) {
-            self.rename(place, settings, &old, &current_path(&old));
+            let new = current_path(&old);
+            if new != old {
+                self.remove_speedups(&place.key(&old), &mut settings[&old]);
+            }
+            self.rename(place, settings, &old, &new);
         }
         for (path, value) in settings {
             self.visit_at_path(path, &place.key(path), value);
@@ -141,6 +180,14 @@ impl SpeedRenamer<'_> {
         {
             fields.insert(new.to_owned(), value);
             self.log.record_later_move(place.key(old), place.key(new));
+        }
+    }
+
+    /// Replaces each speed above 1 among the values of a varied field, a setting or a choice.
+    fn remove_speedups(&mut self, place: &Path, speeds: &mut Value) {
+        if self.is_recorded && limit_speeds(speeds) {
+            let note = "`slow` no longer makes hosts faster, so a factor above 1 counts as 1";
+            self.log.notes.push((self.log.written_place(place), note.to_owned()));
         }
     }
 

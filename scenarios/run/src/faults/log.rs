@@ -87,7 +87,7 @@ impl Span {
     }
 
     /// A fault that is still active lasts until `end`.
-    pub(super) fn until(&self, end: SimTime) -> SimTime {
+    pub(crate) fn until(&self, end: SimTime) -> SimTime {
         self.until.unwrap_or(end)
     }
 }

@@ -86,16 +86,16 @@ pub(super) fn convergence_time(run: &MeasuredRun<'_>) -> Result<f64, &'static st
     let times = world.milestones().convergence();
     // A time of another kind must not appear beside those after a fault, or where nobody asked.
     let is_baseline = interval != ConvergenceInterval::AfterFaults && !scenario.faults.is_empty();
+    let is_unasked = run.injector.has_healed() && !scenario.wants_measure(TIME_TO_CONVERGE);
     let start = match interval {
         _ if is_baseline && !scenario.has_check(TIME_TO_CONVERGE) => return Err(NO_FAULT),
-        ConvergenceInterval::AfterLoad(heal) if scenario.wants_measure(TIME_TO_CONVERGE) => heal,
-        ConvergenceInterval::AfterLoad(_) if !interval.is_open(world, scenario) => {
-            return Err(NO_FAULT);
-        }
+        ConvergenceInterval::AfterLoad(heal) if !is_unasked => heal,
+        ConvergenceInterval::AfterFaults => times.since,
+        _ if is_unasked && !interval.is_open(world, scenario) => return Err(NO_FAULT),
         _ => times.since,
     };
     let Some(end) = interval.end(world) else {
-        if times.awaits_only_data && times.until.is_none() && last_write(world).is_none() {
+        if times.lacks_data && times.until.is_none() && last_write(world).is_none() {
             return Err("no client wrote anything for the hosts to agree on");
         }
         if !interval.is_open(world, scenario) {

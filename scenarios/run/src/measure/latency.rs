@@ -4,7 +4,7 @@
 //! because it would otherwise decide the high percentiles of a short run. If a fault makes it long,
 //! it is an outage from that fault on. Availability always counts from the beginning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use seedbed_format::{MeasurePart, Nanos};
@@ -101,15 +101,24 @@ impl Demand {
             workloads_until: world.clients().workloads_until(),
         };
         demand.add_unsent(world);
-        let first_fault = injector.active.log.spans.iter().filter_map(Span::onset).min();
-        demand.started = demand.end_of_start_up(first_fault);
+        let faults = &injector.active.log.spans;
+        let first_fault = faults.iter().filter_map(Span::onset).min();
+        demand.started = demand.end_of_start_up(faults);
         demand.settled = demand.first_successes(first_fault.unwrap_or(SimTime::MAX));
         demand
     }
 
-    fn end_of_start_up(&self, first_fault: Option<SimTime>) -> Option<SimTime> {
+    fn end_of_start_up(&self, faults: &[Span]) -> Option<SimTime> {
         let success = self.first_success()?;
-        let outage = first_fault.filter(|fault| fault.saturating_add(BACKLOG_MAX) < success);
+        // A fault has held up the first success only if it had to end first. A short one may just
+        // have happened during the start-up.
+        let start_of_outage = |fault: &Span| {
+            let (onset, end) = (fault.onset()?, fault.until(SimTime::MAX));
+            let is_long = end <= success && end - onset >= success - end;
+            let is_early = end <= success && onset.saturating_add(BACKLOG_MAX) < success;
+            (is_long || is_early).then_some(onset)
+        };
+        let outage = faults.iter().filter_map(start_of_outage).min();
         let has_later_work = self.timings.iter().any(|timing| timing.due >= success);
         has_later_work.then(|| outage.unwrap_or(success))
     }
@@ -129,12 +138,18 @@ impl Demand {
     }
 
     fn add_unsent(&mut self, world: &World) {
-        // The workloads have not yet chosen these operations, so they get the mix of the others.
-        let kinds: Vec<bool> = self.timings.iter().map(|timing| timing.is_read).collect();
-        let mut kinds = kinds.into_iter().cycle();
+        // The workloads have not yet chosen these operations, so each client repeats its own mix.
+        let mut kinds: BTreeMap<NodeId, VecDeque<bool>> = BTreeMap::new();
         for unsent in world.clients().unsent_operations() {
+            if kinds.is_empty() {
+                for timing in &self.timings {
+                    kinds.entry(timing.client).or_default().push_back(timing.is_read);
+                }
+            }
             let (client, due, ended) = (unsent.client, unsent.due, unsent.until);
-            let is_read = kinds.next().unwrap_or_default();
+            let own_kinds = kinds.entry(client).or_default();
+            let is_read = own_kinds.pop_front().unwrap_or_default();
+            own_kinds.push_back(is_read);
             let (ending, is_unknown) = (OperationEnd::Unsent, false);
             let timing = Timing { client, due, sent: ended, ended, ending, is_read, is_unknown };
             if self.is_overdue(&timing) {

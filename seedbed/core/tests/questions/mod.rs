@@ -48,12 +48,12 @@ fn the_default_heal_does_not_cure_a_straggler() {
 }
 
 #[test]
-fn a_time_after_the_heal_counts_from_the_end_of_the_last_fault() {
+fn asking_for_the_convergence_time_does_not_shorten_the_load() {
     let folder = folder_with(
         r#"{ "protocol": "gossip", "measures": ["time_to_converge"],
              "faults": [{ "partition": { "at": "1s", "halves": true, "for": "2s" } }] }"#,
     );
-    assert!(run(folder.path(), "validate a.json --print", 0).contains(r#""heal_at": "3s""#));
+    assert!(!run(folder.path(), "validate a.json --print", 0).contains(r#""heal_at": "3s""#));
     assert!(measure(folder.path(), "nodes=10", "time_to_converge_ns") > 0.0);
 }
 

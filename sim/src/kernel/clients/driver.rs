@@ -16,6 +16,7 @@ use crate::node::client::{
     AnyWorkload, ClientConfig, ClientView, HistoryEvent, Next, Outcome, Target,
 };
 use crate::node::{Answer, Retry};
+use crate::util::distribution::Distribution;
 use crate::util::id::{NodeId, OpId};
 use crate::util::rng::{Purpose, Rng};
 use crate::util::time::SimTime;
@@ -27,6 +28,9 @@ const HOSTS_NAMED: usize = 9;
 const REFUSALS_MAX: u64 = 256;
 /// It then tries the next host once in this many refusals.
 const DETOUR_PERIOD: u64 = 16;
+
+/// A wait of this length before the first operation is part of any start-up.
+const SHORT_INTERVAL_NS: u64 = 1_000_000_000;
 
 /// Runs the clients. It calls no handler, and returns each request to the kernel, which sends it.
 pub struct ClientDriver<'a> {
@@ -46,7 +50,7 @@ impl ClientDriver<'_> {
         self.pool.clients.push(Client::new(program, config));
         self.core.shared.clients = self.pool.clients.len();
         if is_open_loop {
-            self.schedule_arrival(number, start);
+            self.schedule_first_arrival(number, start);
         } else {
             self.wake_client_at(number, start);
         }
@@ -70,6 +74,19 @@ impl ClientDriver<'_> {
         client
             .rng
             .get_or_insert_with(|| Box::new(streams.open(Purpose::Workload, u64::from(number))))
+    }
+
+    /// Clients with long and even intervals begin anywhere in their first one. The load would
+    /// otherwise start late, and come in waves.
+    fn schedule_first_arrival(&mut self, number: u32, start: SimTime) {
+        let interval = self.pool.clients[number as usize].config.interval.as_ref();
+        let even = interval.filter(|interval| matches!(interval, Distribution::Uniform { .. }));
+        let Some(mean) = even.map(Distribution::mean_ns).filter(|mean| *mean > SHORT_INTERVAL_NS)
+        else {
+            return self.schedule_arrival(number, start);
+        };
+        let at = start + Duration::from_nanos(self.client_rng(number).below(mean));
+        self.core.push_internal(at, InternalEvent::Client(ClientEvent::Arrival { client: number }));
     }
 
     fn schedule_arrival(&mut self, number: u32, from: SimTime) {
