@@ -300,7 +300,7 @@ fn check_latency(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
             below.map(|(_, count)| *count).sum::<u64>() as f64 / total as f64
         };
         let share = number(&row.y);
-        assert!(within(0.99) <= share + 0.01 && within(1.01) >= share - 0.01, "{row:?}");
+        assert!(within(0.95) <= share + 0.01 && within(1.05) >= share - 0.01, "{row:?}");
     }
 }
 

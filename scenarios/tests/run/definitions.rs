@@ -63,8 +63,9 @@ struct Operation {
     sent: u64,
     ended: u64,
     outcome: String,
-    /// The positions of its first and its last line.
-    first_line: usize,
+    first_event: Value,
+    last_event: Value,
+    /// The position of its last line.
     line: usize,
 }
 
@@ -83,17 +84,17 @@ fn operations(lines: &[Value]) -> Vec<Operation> {
     let mut all = Vec::new();
     for (position, line) in lines.iter().enumerate() {
         if line["what"] == "invoke" {
-            invocations.insert(text(line, "operation"), position);
+            invocations.insert(text(line, "operation"), line);
         } else if line["what"] == "ended" {
-            let first_line = invocations[text(line, "operation")];
-            let invocation = &lines[first_line];
+            let invocation = invocations[text(line, "operation")];
             all.push(Operation {
                 client: text(line, "host").to_owned(),
                 is_read: !text(invocation, "text").starts_with("append"),
                 sent: time(invocation),
                 ended: time(line),
                 outcome: text(line, "kind").to_owned(),
-                first_line,
+                first_event: invocation["event"].clone(),
+                last_event: line["event"].clone(),
                 line: position,
             });
         }
@@ -101,12 +102,12 @@ fn operations(lines: &[Value]) -> Vec<Operation> {
     all
 }
 
-/// Joins each request with the one that it replaces, which has ended on the line before.
+/// Joins each request with the one that it replaces, which has ended in the same event.
 fn with_retries(requests: &[Operation]) -> Vec<Operation> {
     let mut all: Vec<Operation> = Vec::new();
     for request in requests {
         let mut whole = request.clone();
-        if let Some(position) = all.iter().position(|one| one.line + 1 == request.first_line) {
+        if let Some(position) = all.iter().position(|one| one.last_event == request.first_event) {
             whole.sent = all.remove(position).sent;
         }
         all.push(whole);

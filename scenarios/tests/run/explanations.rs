@@ -214,8 +214,8 @@ fn a_message_alone_leads_to_the_fields_and_their_writers() {
     assert_eq!(row_of(&explanation, "peers[n10]")[0], "n4 {count 13, status alive}");
 
     let explanation = explain_seed("gfs/bugs/lease-not-waited-out", 55).explanation;
-    let holds = "holds the lease on chunk 3";
-    assert_steps(&explanation, &[holds, "n6 restarts", "a lease on chunk 3 with", holds]);
+    let holds = "holds the lease on chunk 63";
+    assert_steps(&explanation, &[holds, "n6 restarts", "a lease on chunk 63 with", holds]);
 }
 
 #[test]

@@ -8,7 +8,6 @@ use std::time::Duration;
 use seedbed_interface::{ScenarioDefaults, ScenarioOutline};
 use serde_json::{Value, json};
 
-use super::clients::fit_clients;
 use crate::catalog::Catalog;
 use crate::document::Document;
 use crate::error::Errors;
@@ -47,9 +46,6 @@ pub(crate) fn decode_completed(
     if has_streams || !defaulted.is_empty() {
         write_old_defaults(document, catalog);
         scenario = Scenario { defaulted, ..document.decode()? };
-    }
-    if fit_clients(&mut document.value, &scenario, catalog) {
-        scenario = Scenario { defaulted: scenario.defaulted, ..document.decode()? };
     }
     Ok(scenario)
 }

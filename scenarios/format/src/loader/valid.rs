@@ -1,5 +1,6 @@
 //! Turns a complete document into a valid scenario.
 
+use super::clients::fit_clients;
 use super::{defaults, unknown_keys};
 use crate::catalog::Catalog;
 use crate::document::Document;
@@ -21,6 +22,10 @@ fn decode_and_validate(document: &mut Document, catalog: &Catalog) -> Result<Sce
     }
     measure_names::resolve(&mut scenario, catalog);
     validate(document, &scenario, catalog)?;
+    // Only a valid latency has a mean.
+    if fit_clients(&mut document.value, &scenario, catalog) {
+        scenario.workloads = document.decode()?.workloads;
+    }
     Ok(scenario)
 }
 
