@@ -24,7 +24,7 @@ use crate::node::{Ctx, Raft, Role};
 use crate::pipelining::Flow;
 
 /// Up to this many entries, a snapshot of the `log` service follows the thresholds alone.
-const SMALL_SNAPSHOT_ENTRIES: u64 = 250;
+const SMALL_SNAPSHOT_ENTRIES: u64 = 600;
 /// A larger one is at most this many times the size of the entries that its successor adds.
 const EXPANSION_FACTOR: u64 = 8;
 

@@ -96,11 +96,11 @@ options! {
         /// A host takes a snapshot after this number of applied entries (section 7). The log keeps
         /// the entries since the previous snapshot, so slightly lagging followers need no snapshot.
         /// Omit it to disable this threshold. A snapshot of the `log` service has all entries, so
-        /// beyond 250 of them, the log must also have grown by an eighth.
+        /// beyond 600 of them, the log must also have grown by an eighth.
         #[range("1..1000000000", usual = "1..100000")]
         pub snapshot_entries: Option<NonZeroU32> = None,
         /// A host takes a snapshot when its log has grown by this size since the last one. Omit it
-        /// to disable this threshold. Beyond 250 entries of the `log` service, the log must also
+        /// to disable this threshold. Beyond 600 entries of the `log` service, the log must also
         /// have grown by an eighth.
         #[range("0B..1024GiB", usual = "100B..1GiB")]
         pub snapshot_size: Option<Size> = None,
