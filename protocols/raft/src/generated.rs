@@ -13,6 +13,8 @@ const CHUNK_BYTES_FOR_PAYLOADS: u64 = 1_000;
 
 /// A crowd needs room for this many entries on their way to a follower.
 const ENTRIES_FOR_CROWDS: u64 = 40;
+/// It also needs messages with this many entries.
+const BATCH_FOR_CROWDS: u32 = 4;
 
 /// One in this number of seeds of `raft` turns `noop` off.
 const SEEDS_PER_MISSING_NOOP: u32 = 12;
@@ -66,10 +68,12 @@ pub(crate) fn log_fields(params: &RaftParams) -> Declaration {
 }
 
 /// With only a few entries in flight, a crowd would spend a long and expensive run in a queue. The
-/// usual clients are enough to fill such a window.
+/// usual clients are enough to fill such a window. With tiny batches, each message that overtakes
+/// another makes the leader send the crowd's whole backlog again, in as many messages.
 pub fn without_hopeless_crowds(declaration: Declaration, params: &RaftParams) -> Declaration {
     let in_flight = u64::from(params.window) * u64::from(params.batch_max);
-    if in_flight < ENTRIES_FOR_CROWDS { declaration.crowds(json!([])) } else { declaration }
+    let is_hopeless = in_flight < ENTRIES_FOR_CROWDS || params.batch_max < BATCH_FOR_CROWDS;
+    if is_hopeless { declaration.crowds(json!([])) } else { declaration }
 }
 
 /// The options in which the hosts of one cluster may differ.

@@ -223,8 +223,9 @@ impl Generator {
         if !silences.is_empty() {
             merge_missing(scenario, json!({ "silences": silences }));
         }
-        let has_faults = draft.regime.steady.is_none();
-        if wants(GeneratedField::Params) && has_faults && draft.wants_other_options() {
+        // The declaration has allowed a crowd only for the options that all hosts share.
+        let may_mix = draft.regime.steady.is_none() && draft.regime.load != Load::Crowd;
+        if wants(GeneratedField::Params) && may_mix && draft.wants_other_options() {
             draft.other_options = draft.other_options(&scenario["params"], &fixed_params);
         }
         let (fields, scope) = draft.remaining_fields(&given, request);
