@@ -33,8 +33,12 @@ fn close(one: f64, other: f64) -> bool {
     (one - other).abs() <= 1e-9 * one.abs().max(other.abs()).max(1e-9)
 }
 
+/// The rows of the figure's CSV file, without the rounding of values from histograms.
 fn rows(figure: &Figure) -> Vec<Row> {
-    let table = to_csv(figure);
+    let mut figure = figure.clone();
+    figure.x.is_rounded = false;
+    figure.y.is_rounded = false;
+    let table = to_csv(&figure);
     let parse = |record: csv::Result<csv::StringRecord>| {
         let fields: Vec<String> = record.unwrap().iter().map(str::to_owned).collect();
         let [kind, name, x, until, y, low, high] = fields.try_into().expect("seven fields");
@@ -270,7 +274,7 @@ fn check_hosts(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
             shares.reverse();
             shares
         };
-        let (before, after) = (shares_at(0.955), shares_at(1.045));
+        let (before, after) = (shares_at(0.995), shares_at(1.005));
         // The shares are sorted in descending order, so p90 is the lower edge.
         for (text, thousandths) in [(&row.y, 500), (&row.low, 900), (&row.high, 100)] {
             let [least, most] =
@@ -300,7 +304,7 @@ fn check_latency(figure: &Figure, groups: &BTreeMap<String, Vec<Value>>) {
             below.map(|(_, count)| *count).sum::<u64>() as f64 / total as f64
         };
         let share = number(&row.y);
-        assert!(within(0.95) <= share + 0.01 && within(1.05) >= share - 0.01, "{row:?}");
+        assert!(within(0.99) <= share + 0.01 && within(1.01) >= share - 0.01, "{row:?}");
     }
 }
 
@@ -392,19 +396,10 @@ fn a_summary_draws_the_same_pictures() {
         for (one, other) in ours.iter().zip(&others) {
             assert_eq!(one.0, other.0, "{}", figure.name);
             for (one, other) in one.1.iter().zip(&other.1) {
-                assert!(
-                    (one - other).abs() <= one * 0.005 + last_digit(*other) / 2.0,
-                    "{}: {one} {other}",
-                    figure.name
-                );
+                assert!((one - other).abs() <= one * 0.005, "{}: {one} {other}", figure.name);
                 compared += 1;
             }
         }
     }
     assert!(compared > 200, "{compared}");
-}
-
-/// The unit of the last digit that a value from a histogram keeps.
-fn last_digit(value: f64) -> f64 {
-    10_f64.powf((value / 128.0).log10().ceil())
 }

@@ -9,6 +9,7 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use seedbed_scenarios::format::migrate;
 use seedbed_scenarios::load::Point;
 use seedbed_scenarios::run::{RunRecord, Verdict};
 use seedbed_scenarios::sweep::{Row, StoreError, peek_header, read_rows};
@@ -93,6 +94,9 @@ pub struct QuantityComparison {
     /// Whether some run has several values. The medians and means then count them all, while the
     /// ratios compare the mean of each run.
     pub has_repeats: bool,
+    /// Whether some values in each result only show how long the clients were willing to wait.
+    /// Its statistics are then lower bounds, and there are no ratios.
+    pub is_lower_bound: [bool; 2],
     /// Whether runs are paired by seed. Pairing requires that the two results share most seeds.
     pub paired: bool,
     /// The median of each result. Runs that never reached a milestone count as infinitely slow; the
@@ -115,6 +119,8 @@ struct Side {
     numbers: BTreeMap<String, BTreeMap<u64, f64>>,
     /// By measure, the values of all its occurrences in all runs.
     occurrences: BTreeMap<String, Vec<f64>>,
+    /// The measures that are only a lower bound in some run.
+    timed_out: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -167,8 +173,10 @@ impl SweepResults {
     }
 
     fn take(&mut self, row: Row, varied: &BTreeSet<String>) {
-        let Row { record, mut point, .. } = row;
-        point.retain(|path, _| varied.contains(path));
+        let Row { record, point, .. } = row;
+        // The two results may come from releases that spell a path differently.
+        let varied = point.into_iter().filter(|(path, _)| varied.contains(path));
+        let point = varied.map(|(path, value)| (migrate::current_path(&path), value)).collect();
         let key =
             Key { scenario: record.scenario.clone(), protocol: record.protocol.clone(), point };
         let side = self.sides.entry(key.text()).or_insert_with(|| {
@@ -209,6 +217,7 @@ impl Side {
         for (name, time) in record.milestones_after_heal {
             number(format!("milestones_after_heal.{name}"), time as f64);
         }
+        self.timed_out.extend(record.timed_out);
         let outcome = RunOutcome { verdict: record.verdict, property: record.property };
         self.outcomes.insert(seed, outcome);
     }
@@ -288,11 +297,14 @@ impl QuantityComparison {
             None => numbers[side].values().copied().collect(),
         });
         let has_repeats = (0..2).any(|side| numbers[side].len() as u64 > runs[side]);
+        let is_lower_bound = sides.map(|side| side.timed_out.contains(name));
+        let is_comparable = is_lower_bound == [false, false];
         let told = |number: f64| number.is_finite().then_some(number);
         QuantityComparison {
             name: name.to_owned(),
             runs,
             has_repeats: has_repeats && !name.starts_with("milestones"),
+            is_lower_bound,
             paired: matches!(samples, Samples::Paired(_)),
             mean: numbers.each_ref().map(|numbers| told(mean(numbers))),
             median: numbers.map(
@@ -300,8 +312,8 @@ impl QuantityComparison {
                     if numbers.is_empty() { None } else { told(median(&mut numbers)) }
                 },
             ),
-            median_ratio: ratios.median,
-            mean_ratio: ratios.mean,
+            median_ratio: ratios.median.filter(|_| is_comparable),
+            mean_ratio: ratios.mean.filter(|_| is_comparable),
         }
     }
 }

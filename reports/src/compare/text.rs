@@ -106,6 +106,9 @@ fn table(group: &GroupComparison) -> String {
         // A side that has values lacks a statistic only if some intervals never ended.
         let show = |numbers: [Option<f64>; 2]| {
             [0, 1].map(|side| match numbers[side] {
+                Some(number) if compared.is_lower_bound[side] => {
+                    format!("\u{2265} {}", format_value(&compared.name, number))
+                }
                 Some(number) => format_value(&compared.name, number),
                 None if compared.runs[side] > 0 => "never".to_owned(),
                 None => "-".to_owned(),

@@ -25,6 +25,8 @@ pub(super) struct Observations<'a> {
     pub total: u64,
     /// The number of intervals that never ended.
     pub unfinished: u64,
+    /// The number of values that only show how long the clients were willing to wait.
+    pub timed_out: u64,
     measured_runs: u64,
     runs: u64,
     /// Why runs have had nothing to measure, if the results say so.
@@ -44,6 +46,7 @@ impl<'a> Observations<'a> {
             sample,
             total: if is_milestone { spread.runs } else { occurrences },
             unfinished,
+            timed_out: spread.timed_out.get(&key).copied().unwrap_or(0),
             measured_runs: occurrences.saturating_sub(repeats),
             runs: spread.runs,
             reason: spread.absence(&key),
@@ -61,7 +64,9 @@ impl<'a> Observations<'a> {
 
     /// A quantile for people. A histogram may only vouch for a range.
     pub(super) fn format_quantile(&self, key: &str, thousandths: u64) -> Option<String> {
-        Some(format_range(key, self.sample?.range_of(self.quantile(thousandths)?)))
+        let text = format_range(key, self.sample?.range_of(self.quantile(thousandths)?));
+        let is_lower_bound = self.timed_out * 1000 > self.total * (1000 - thousandths);
+        Some(if is_lower_bound { format!("\u{2265} {text}") } else { text })
     }
 
     /// The text in place of a quantile without a value.

@@ -40,6 +40,11 @@ pub(super) fn format_range(key: &str, (low, high): (f64, f64)) -> String {
 /// Rounds a value of the quantity with this key. A time gets a unit. A large count keeps all its
 /// digits, because zeros in their place would be wrong.
 pub(crate) fn format_value(key: &str, value: f64) -> String {
+    // A share that is nearly 1 must show its nines, and the first digit after them.
+    if !is_time_measure(key) && value < 1.0 && rounded(value) >= 1.0 {
+        let decimals = 1 + (-(1.0 - value).log10()).floor() as usize;
+        return format!("{value:.decimals$}");
+    }
     if !is_time_measure(key) || value == 0.0 {
         let value = if value.abs() < 100.0 { rounded(value) } else { value.round() };
         let is_long = (1e6..1e18).contains(&value);
@@ -104,6 +109,8 @@ mod tests {
     fn every_printed_digit_is_right() {
         assert_eq!(format_value("latency_ns", 50.056e6), "50.1 ms");
         assert_eq!(format_value("latency_ns", 999.7e6), "1 s");
+        assert_eq!(format_value("availability", 0.999_83), "0.9998");
+        assert_eq!(format_value("availability", 0.999_96), "0.99996");
         assert_eq!(format_value("messages", 12_345.0), "12345");
         assert_eq!(format_range("latency_ns", (112.1e6, 112.4e6)), "112 ms");
         assert_eq!(format_range("latency_ns", (49.81e6, 50.07e6)), "49.8 ms to 50.1 ms");

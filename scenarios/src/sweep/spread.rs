@@ -37,6 +37,9 @@ pub struct Spread {
     /// For each measure, the number of intervals that never ended.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub unfinished: VecMap<String, u64>,
+    /// For each measure, the number of runs in which it is only a lower bound.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub timed_out: VecMap<String, u64>,
     /// For each measure that the scenario names, the runs with each reason for having no value.
     #[serde(default, skip_serializing_if = "VecMap::is_empty")]
     pub absent: VecMap<String, VecMap<String, u64>>,
@@ -88,6 +91,9 @@ impl Spread {
         add_numbers(&mut self.milestones_after_heal, &record.milestones_after_heal);
         for name in record.measures.keys().chain(&record.unfinished) {
             self.add_measure(name, &record.values(name));
+        }
+        for name in &record.timed_out {
+            *self.timed_out.entry(name.clone()).or_default() += 1;
         }
         for (name, reason) in &record.absent {
             *self.absent.entry(name.clone()).or_default().entry(reason.clone()).or_default() += 1;

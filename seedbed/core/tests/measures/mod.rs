@@ -232,7 +232,12 @@ fn clients_that_give_up_cannot_meet_an_upper_bound_on_their_latency() {
     for name in ["latency_p99", "service_time_p99"] {
         let text = sweep(name, "10s", 5);
         assert!(text.contains("clients gave up in 2 runs"), "{text}");
+        assert!(text.contains("\u{2265} "), "{text}");
     }
+    run(folder.path(), "sweep paused.json --seeds 10 --out one", 5);
+    let compared = run(folder.path(), "compare one one", 0);
+    let row = compared.lines().find(|line| line.contains("service_time_p99")).unwrap();
+    assert!(row.contains("\u{2265} 500 ms") && !row.contains("1.000"), "{compared}");
     sweep("latency_p99", "100ms", 100);
     sweep("write_latency_p50", "10s", 0);
 }
