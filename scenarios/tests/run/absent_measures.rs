@@ -119,3 +119,47 @@ fn a_lock_that_is_still_held_is_unfinished() {
     }));
     assert!(is_unfinished(&record, "longest_lock_ns"), "{:?}", record.measures);
 }
+
+#[test]
+fn a_run_without_its_fault_has_no_figures() {
+    let delaying = |followers: &str| {
+        run(&json!({
+            "protocol": "raft", "nodes": 5, "measures": ["latency_p50"],
+            "faults": [{ "delay": { "at": "1s", "select": followers, "by": "20ms" } }],
+        }))
+    };
+    assert!(delaying("follower:4").measures["latency_p50_ns"] > 40e6);
+    let missed = delaying("follower:5");
+    assert!(missed.measures.is_empty(), "{:?}", missed.measures);
+    assert_eq!(missed.absent["latency_p50_ns"], "a fault never took effect");
+}
+
+#[test]
+fn a_job_that_outlasts_the_default_heal_has_no_time() {
+    let mut scenario = json!({
+        "protocol": "mapreduce", "params": { "backup_after": null }, "measures": ["job_time"],
+        "faults": [{ "slow": { "at": "0s", "select": "worker:1", "speed": "0.1%" } }],
+    });
+    assert!(run(&scenario).absent["job_time_ns"].contains("end.heal_at"));
+    scenario["end"] = json!({ "heal_at": "2h" });
+    assert!(run(&scenario).measures["job_time_ns"] > 1200e9);
+}
+
+#[test]
+fn an_unasked_convergence_time_is_absent_whatever_its_result() {
+    let record = run(&json!({
+        "protocol": "gossip", "nodes": 50, "params": { "anti_entropy": null, "rumors": { "k": 1 } },
+    }));
+    assert!(!is_unfinished(&record, "time_to_converge_ns"));
+    assert!(!record.measures.contains_key("time_to_converge_ns"));
+}
+
+#[test]
+fn a_cost_per_operation_is_absent_if_most_operations_are_lost() {
+    let record = run(&json!({
+        "protocol": "gossip", "nodes": 8, "network": { "loss": "65%" },
+        "workloads": [{ "broadcast": { "rate": "10/s", "retries": false } }],
+        "end": { "heal_at": "30s" }, "measures": ["messages_per_operation"],
+    }));
+    assert_eq!(record.absent["messages_per_operation"], "most operations got no answer");
+}

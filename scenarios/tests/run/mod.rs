@@ -49,6 +49,7 @@ mod shortest;
 mod shrinking;
 mod silences;
 mod standard_measures;
+mod start_up;
 mod steps;
 mod stores;
 mod templates;

@@ -138,7 +138,8 @@ fn a_bad_environment_is_too_slow_and_the_verdict_names_its_setting() {
 
 #[test]
 fn a_time_that_ends_in_the_fast_world_is_not_reported() {
-    let record = raft(json!({ "network": { "latency": "900ms" } })).record;
+    let changes = json!({ "network": { "latency": "900ms" }, "measures": ["time_to_converge"] });
+    let record = raft(changes).record;
     assert!(record.unfinished.iter().any(|name| name == "time_to_converge_ns"));
     assert!(!record.milestones_after_heal.contains_key("leader-elected"));
 }

@@ -146,7 +146,12 @@ fn require_measure(key: &str, at: &Cursor<'_>) {
         let mut applicable = vocabulary.measures.clone();
         applicable.retain(|measure| vocabulary.unmet_need(measure, at.scenario).is_none());
         let message = format!("{} has no measure `{name}`", vocabulary.owner());
-        at.error_with_help(message, suggest_measure(key, &applicable));
+        let help = if vocabulary.milestones.contains(&name) {
+            format!("for the time until this milestone, put `milestones.{name}` in `measures`")
+        } else {
+            suggest_measure(key, &applicable)
+        };
+        at.error_with_help(message, help);
     }
 }
 

@@ -86,12 +86,15 @@ pub(super) fn convergence_time(run: &MeasuredRun<'_>) -> Result<f64, &'static st
     let times = world.milestones().convergence();
     // A time of another kind must not appear beside those after a fault, or where nobody asked.
     let is_baseline = interval != ConvergenceInterval::AfterFaults && !scenario.faults.is_empty();
-    let is_unasked = run.injector.has_healed() && !scenario.wants_measure(TIME_TO_CONVERGE);
+    // This time also tells whether a missing milestone could still have come.
+    let times_milestone = scenario.measures.iter().any(|one| one.name.starts_with("milestones"));
+    let is_asked = scenario.wants_measure(TIME_TO_CONVERGE) || times_milestone;
+    let is_unasked = run.injector.has_healed() && !is_asked;
     let start = match interval {
         _ if is_baseline && !scenario.has_check(TIME_TO_CONVERGE) => return Err(NO_FAULT),
         ConvergenceInterval::AfterLoad(heal) if !is_unasked => heal,
         ConvergenceInterval::AfterFaults => times.since,
-        _ if is_unasked && !interval.is_open(world, scenario) => return Err(NO_FAULT),
+        _ if is_unasked => return Err(NO_FAULT),
         _ => times.since,
     };
     let Some(end) = interval.end(world) else {

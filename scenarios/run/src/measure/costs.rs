@@ -50,7 +50,12 @@ pub(super) fn cost(
         Per::Run => amount(work_end),
         Per::Operation => {
             let successes = demand.measure(ClientMeasure::Successes);
-            amount(work_end) / successes.filter(|count| *count > 0.0).ok_or(NO_SUCCESS)?
+            let successes = successes.filter(|count| *count > 0.0).ok_or(NO_SUCCESS)?;
+            // The few that remain would be charged with all the heartbeats.
+            if demand.is_mostly_lost() {
+                return Err("most operations got no answer");
+            }
+            amount(work_end) / successes
         }
         Per::Second => {
             let success = run.world.first_success();

@@ -4,7 +4,7 @@
 //! because it would otherwise decide the high percentiles of a short run. If a fault makes it long,
 //! it is an outage from that fault on. Availability always counts from the beginning.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use seedbed_format::{MeasurePart, Nanos};
@@ -70,8 +70,8 @@ pub(crate) struct Demand {
     /// The end of the start-up. `None` if nothing was due after the first success, as in a run with
     /// a single job. The start-up then cannot be told from the work, and nothing is left out.
     started: Option<SimTime>,
-    /// For each client that has succeeded before any fault, when it first did. Until then it had to
-    /// find the right host, which is a start-up of its own.
+    /// The end of each client's own start-up, in which it had to find the right host and to work
+    /// off the operations that became due meanwhile.
     settled: VecMap<NodeId, SimTime>,
     /// The time until which the workloads have gone on, unless they ran out of operations.
     workloads_until: Option<SimTime>,
@@ -104,7 +104,7 @@ impl Demand {
         let faults = &injector.active.log.spans;
         let first_fault = faults.iter().filter_map(Span::onset).min();
         demand.started = demand.end_of_start_up(faults);
-        demand.settled = demand.first_successes(first_fault.unwrap_or(SimTime::MAX));
+        demand.settled = demand.ends_of_own_start_ups(first_fault.unwrap_or(SimTime::MAX));
         demand
     }
 
@@ -115,7 +115,9 @@ impl Demand {
         let start_of_outage = |fault: &Span| {
             let (onset, end) = (fault.onset()?, fault.until(SimTime::MAX));
             let is_long = end <= success && end - onset >= success - end;
-            let is_early = end <= success && onset.saturating_add(BACKLOG_MAX) < success;
+            let is_early = end <= success
+                && onset.saturating_add(BACKLOG_MAX) < success
+                && (end - onset) * 3 >= success - end;
             (is_long || is_early).then_some(onset)
         };
         let outage = faults.iter().filter_map(start_of_outage).min();
@@ -123,18 +125,38 @@ impl Demand {
         has_later_work.then(|| outage.unwrap_or(success))
     }
 
-    /// The first success of each client before `until`. Empty if most operations are the first of
-    /// their client, because too few would remain without them.
-    fn first_successes(&self, until: SimTime) -> VecMap<NodeId, SimTime> {
-        let mut times = VecMap::new();
-        for timing in self.successes().filter(|timing| timing.ended < until) {
-            times.entry(timing.client).or_insert(timing.ended);
+    /// A client has settled once it has succeeded and emptied its queue. If it begins only after
+    /// the first fault, it has settled with its first write, because any host may serve a read.
+    /// Each rule applies only if most operations remain.
+    fn ends_of_own_start_ups(&self, first_fault: SimTime) -> VecMap<NodeId, SimTime> {
+        let mut found_host = VecMap::new();
+        for timing in self.successes().filter(|timing| timing.ended < first_fault) {
+            found_host.entry(timing.client).or_insert(timing.ended);
         }
-        let is_first = |timing: &&Timing| Some(&timing.due) < times.get(&timing.client);
-        if 2 * self.timings.iter().filter(is_first).count() > self.timings.len() {
-            times.clear();
+        let mut without_queue = VecMap::new();
+        for &Timing { client, due, sent, .. } in &self.timings {
+            let has_host = found_host.get(&client).is_some_and(|found| *found <= due);
+            if has_host && sent == due && due < first_fault {
+                without_queue.entry(client).or_insert(due);
+            }
         }
-        times
+        // Before the first success of any client, the system itself may be the obstacle.
+        let first_success = self.first_success().unwrap_or(SimTime::MAX);
+        let early = self.timings.iter().filter(|timing| timing.due < first_success);
+        let early: BTreeSet<NodeId> = early.map(|timing| timing.client).collect();
+        for &Timing { client, due, is_read, .. } in &self.timings {
+            if !is_read && !early.contains(&client) && !client.is_operator() {
+                found_host.entry(client).or_insert(due.saturating_add(Duration::from_nanos(1)));
+            }
+        }
+        let mut caught_up = found_host.clone();
+        caught_up.extend(without_queue);
+
+        let leaves_most = |ends: &VecMap<NodeId, SimTime>| {
+            let is_left_out = |timing: &&Timing| Some(&timing.due) < ends.get(&timing.client);
+            2 * self.timings.iter().filter(is_left_out).count() <= self.timings.len()
+        };
+        [caught_up, found_host].into_iter().find(leaves_most).unwrap_or_default()
     }
 
     fn add_unsent(&mut self, world: &World) {
@@ -226,6 +248,12 @@ impl Demand {
     /// The requests with an unknown outcome, including those that are still in flight.
     pub(super) fn unknown_outcomes(&self) -> usize {
         self.requests.iter().filter(|timing| timing.is_unknown).count()
+    }
+
+    /// Whether most operations were lost to requests that got no answer, or queued behind those.
+    pub(super) fn is_mostly_lost(&self) -> bool {
+        2 * self.successes().count() < self.timings.len()
+            && self.unknown_outcomes() > self.successes().count()
     }
 
     /// Whether an operation is still in flight.
@@ -357,11 +385,16 @@ impl Demand {
         let mut silence_end = timings.last()?.ended;
         let mut wanted_since = silence_end;
         let mut longest = Duration::ZERO;
+        let mut has_failure = false;
         for timing in timings.iter().rev() {
-            if timing.ending == OperationEnd::Succeeded {
+            let is_success = timing.ending == OperationEnd::Succeeded;
+            // If the clients pause after their last failure, nothing shows that the outage goes on.
+            let ends_outage = !has_failure && timing.ended < wanted_since;
+            if is_success || ends_outage {
                 longest = longest.max(silence_end - wanted_since.max(timing.ended));
                 silence_end = timing.ended;
             }
+            has_failure = !is_success;
             wanted_since = wanted_since.min(timing.due).min(silence_end);
         }
         // Only the time before the first success remains.

@@ -11,7 +11,7 @@ pub(crate) mod workloads;
 
 use std::time::Duration;
 
-use seedbed_format::{Measure, Scenario, measure_name};
+use seedbed_format::{Scenario, measure_name};
 use seedbed_sim::VecMap;
 
 use self::costs::idle_messages;
@@ -49,7 +49,7 @@ pub(super) struct Measurements {
     pub(super) unfinished: Vec<String>,
     /// Why each measure that the scenario names has had nothing to measure.
     pub(super) absent: VecMap<String, String>,
-    /// The scenario's measures that only show how long the clients were willing to wait.
+    /// The measures that only show how long the clients were willing to wait.
     pub(super) timed_out: Vec<String>,
     pub(super) occurrences: VecMap<String, Vec<Option<f64>>>,
 }
@@ -95,8 +95,8 @@ impl Measurements {
             unfinished.clear();
         }
         measures.retain(|_, number| !number.is_infinite());
-        let timed_out = run.scenario.measures.iter().filter(|one| is_timed_out(one, &demand));
-        let timed_out = timed_out.map(|measure| measure.name.clone()).collect();
+        let timed_out = measures.keys().filter(|key| is_timed_out(key, run.scenario, &demand));
+        let timed_out = timed_out.cloned().collect();
         Measurements {
             messages,
             operations,
@@ -111,12 +111,13 @@ impl Measurements {
     }
 }
 
-fn is_timed_out(measure: &Measure, demand: &Demand) -> bool {
+fn is_timed_out(key: &str, scenario: &Scenario, demand: &Demand) -> bool {
     let describe =
         |name: &str, demand: &Demand| StandardMeasure::find(name)?.describe_timeouts(demand);
-    match &measure.part {
+    let named = scenario.measures.iter().find(|measure| measure.name == key);
+    match named.and_then(|measure| measure.part.as_ref()) {
         Some(part) => describe(&part.of, &demand.part(part)).is_some(),
-        None => describe(&measure.name, demand).is_some(),
+        None => describe(key, demand).is_some(),
     }
 }
 

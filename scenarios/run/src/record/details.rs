@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::host_names::use_names;
 use super::output::{Inspected, RunOutput, ViolationPoint};
 use super::run_record::RunRecord;
-use super::{record_of, stall};
+use super::{record_of, stall, withheld};
 use crate::drive::Run;
 use crate::history::complete_history;
 use crate::measure::Measurements;
@@ -35,6 +35,7 @@ pub(crate) fn output_of(
     let mut record = record_of(&run, measured, conclusion);
     // A slow run has continued with faster links, and its record must omit those times.
     let stalled_at = stall::cut_at_stall(&run, &mut record);
+    withheld::withhold_figures(&run, &mut record);
     record.series = series;
     if let (Some(series), Some(stall)) = (&mut record.series, &stalled_at) {
         // A milestone that first spread in the fast world would seem to spread very quickly.

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! "scenario": "raft/quickstart", "seed": 0, "verdict": "pass",
-//! "events": 6652, "digest": "5e67f85f737eb644", "faults": { "crash": 1, "partition": 1 }
+//! "events": 6817, "digest": "7f38d583d8d9541b", "faults": { "crash": 1, "partition": 1 }
 //! ```
 //!
 //! The *digest* is a running hash, into which the kernel folds each event and its effects. A replay
@@ -20,6 +20,7 @@ pub(super) mod output;
 pub(super) mod run_record;
 mod stall;
 pub(super) mod window;
+mod withheld;
 
 use seedbed_sim::control::{MilestoneTimes, Violation};
 use seedbed_sim::{VecMap, VecSet};

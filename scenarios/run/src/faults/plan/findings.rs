@@ -49,12 +49,23 @@ impl fmt::Display for Idleness {
 impl FaultPlan {
     /// Finds the first required fault that never took effect. The property is its path.
     pub(crate) fn first_ineffective(&self, log: &FaultLog) -> Option<Reason> {
-        self.faults.iter().enumerate().find_map(|(fault_id, fault)| {
+        let (fault, why) = self.ineffective(log).next()?;
+        Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
+    }
+
+    /// Whether a required fault other than `random` never took effect. Random faults that happen
+    /// to spare a run are still a fair sample of what the scenario describes.
+    pub(crate) fn has_missed_fault(&self, log: &FaultLog) -> bool {
+        self.ineffective(log).any(|(fault, _)| !matches!(fault.fault, FaultSpec::Random(_)))
+    }
+
+    fn ineffective(&self, log: &FaultLog) -> impl Iterator<Item = (&FaultState, String)> {
+        self.faults.iter().enumerate().filter_map(|(fault_id, fault)| {
             let took_effect = log.has_taken_effect(fault_id);
             let why = self
                 .why_too_late(fault)
                 .or_else(|| fault.why_ineffective(took_effect).map(str::to_owned))?;
-            Some(Reason::new(&fault.path, format!("{} {why}", fault.path)))
+            Some((fault, why))
         })
     }
 

@@ -201,6 +201,10 @@ impl FaultPlan {
         });
     }
 
+    pub(crate) fn has_healed_early(&self) -> bool {
+        self.healed_by.is_some()
+    }
+
     /// Brings the final heal forward to now.
     pub(crate) fn heal_early(&mut self, cause: String, world: &mut World) {
         self.agenda.cancel(|action| matches!(action, Action::Heal));
