@@ -1,14 +1,18 @@
-//! The start-up of a system and of its clients stays out of the latencies and the outages.
+//! The measures of the clients tell an outage from a start-up, and from their own patience.
 
-use seedbed_scenarios::run::RunOptions;
+use seedbed_scenarios::run::{RunOptions, RunRecord};
 use serde_json::{Value, json};
 
 use super::standard_measures::load;
 
-fn milliseconds(scenario: &Value, key: &str) -> f64 {
+fn run(scenario: &Value) -> RunRecord {
     let loaded = load(scenario).unwrap_or_else(|errors| panic!("{errors}"));
     let plan = crate::RUNNER.registry.plans(&loaded.scenario).expect("a plan").remove(0);
-    plan.run(0, &RunOptions::default()).record.measures[key] / 1e6
+    plan.run(0, &RunOptions::default()).record
+}
+
+fn milliseconds(scenario: &Value, key: &str) -> f64 {
+    run(scenario).measures[key] / 1e6
 }
 
 #[test]
@@ -49,4 +53,40 @@ fn the_pause_of_a_client_after_a_lost_request_is_no_outage() {
         "measures": ["longest_silence"],
     });
     assert!((900.0..2000.0).contains(&milliseconds(&scenario, "longest_silence_ns")));
+}
+
+#[test]
+fn a_crash_during_the_start_up_does_not_hide_its_outage() {
+    let record = run(&json!({
+        "protocol": "raft", "params": { "election_timeout": ["3s", "6s"] },
+        "faults": [{ "crash": { "at": "2s", "select": "leader" } }],
+        "end": { "heal_at": "30s" }, "measures": ["longest_silence"],
+    }));
+    assert!(record.absent["longest_silence_ns"].contains("let it begin later"));
+}
+
+#[test]
+fn patient_clients_do_not_hide_an_outage() {
+    for clients in [10, 100] {
+        let workload =
+            json!({ "clients": clients, "rate": "10/s", "even": true, "timeout": "10s" });
+        let record = run(&json!({
+            "protocol": "raft", "nodes": 4, "workloads": [{ "log": workload }],
+            "faults": [{ "partition": { "at": "2s", "halves": true } }],
+            "end": { "heal_at": "10s" }, "measures": ["throughput", "availability"],
+        }));
+        assert!(record.measures["availability"] < 0.4, "{:?}", record.measures);
+        assert!(record.measures["throughput"] < 4.0, "{:?}", record.measures);
+    }
+}
+
+#[test]
+fn a_percentile_does_not_lengthen_an_outage() {
+    let silence = |measures: Value| {
+        let faults = json!([{ "crash": { "at": "2s", "select": "random:3" } }]);
+        let scenario = json!({ "protocol": "raft", "faults": faults, "measures": measures });
+        milliseconds(&scenario, "longest_silence_ns")
+    };
+    let with_percentile = silence(json!(["longest_silence", "latency_p99"]));
+    assert_eq!(with_percentile, silence(json!(["longest_silence"])));
 }

@@ -98,6 +98,14 @@ impl FaultKind {
         FaultKind::ALL.iter().any(|other| other.traits().ended_by.contains(&self))
     }
 
+    /// Whether it stops hosts or cuts them off, and does not merely make them work less well.
+    #[must_use]
+    pub fn causes_outage(self) -> bool {
+        use FaultKind::{Clog, DiskStuck, Partition, Pause};
+        self.traits().stops_host
+            || matches!(self.as_explicit(), Partition | Clog | Pause | DiskStuck)
+    }
+
     /// Whether it only injects other faults.
     #[must_use]
     pub fn is_composite(self) -> bool {

@@ -129,7 +129,10 @@ fn default_end(
     } else {
         let mut aftermath = defaults.aftermath.unwrap_or_default().max(AFTERMATH_MIN);
         // The share of a passing fault would shrink in a longer run, so only a steady one grows.
-        let is_steady = period.end == period.last_start && document.value["workloads"].is_null();
+        // The same holds for the time before an outage.
+        let has_outage = scenario.all_faults().iter().any(|(_, one)| one.kind().causes_outage());
+        let is_steady =
+            period.end == period.last_start && !has_outage && document.value["workloads"].is_null();
         if is_steady && !has_old_default(document, "end") {
             aftermath = aftermath.max(time_for_percentiles(scenario));
         }

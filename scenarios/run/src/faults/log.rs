@@ -46,7 +46,7 @@ pub struct Decision {
 pub(crate) struct Span {
     pub(super) from: SimTime,
     until: Option<SimTime>,
-    pub(super) kind: FaultKind,
+    pub(crate) kind: FaultKind,
     /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
     pub(super) source: Option<FaultSource>,

@@ -10,6 +10,7 @@ use std::time::Duration;
 use seedbed_format::{MeasurePart, Nanos};
 use seedbed_sim::{NodeId, SimTime, VecMap};
 
+use super::outages::Outages;
 use crate::faults::{FaultInjector, Span};
 use crate::util::quantile::{nearest_rank, percentile};
 use crate::util::text::count_of;
@@ -50,7 +51,7 @@ impl OperationClass {
 
 /// An operation is overdue if it waits longer than this for its busy client, or longer than that
 /// client's timeout. Shorter waits are normal, because operations arrive at random times.
-const BACKLOG_MAX: Duration = Duration::from_secs(1);
+pub(super) const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
 /// The reason why a measure of successful operations has no value.
 pub(super) const NO_SUCCESS: &str = "no operation succeeded";
@@ -70,6 +71,9 @@ pub(crate) struct Demand {
     /// The end of the start-up. `None` if nothing was due after the first success, as in a run with
     /// a single job. The start-up then cannot be told from the work, and nothing is left out.
     started: Option<SimTime>,
+    /// Whether a fault has begun during a long start-up and outlasted it. Nothing then tells how
+    /// much of that time was an outage.
+    has_unclear_start: bool,
     /// The end of each client's own start-up, in which it had to find the right host and to work
     /// off the operations that became due meanwhile.
     settled: VecMap<NodeId, SimTime>,
@@ -97,6 +101,7 @@ impl Demand {
             requests,
             clients: clients.collect(),
             started: None,
+            has_unclear_start: false,
             settled: VecMap::new(),
             workloads_until: world.clients().workloads_until(),
         };
@@ -104,6 +109,7 @@ impl Demand {
         let faults = &injector.active.log.spans;
         let first_fault = faults.iter().filter_map(Span::onset).min();
         demand.started = demand.end_of_start_up(faults);
+        demand.has_unclear_start = faults.iter().any(|fault| demand.may_hide_outage(fault));
         demand.settled = demand.ends_of_own_start_ups(first_fault.unwrap_or(SimTime::MAX));
         demand
     }
@@ -123,6 +129,15 @@ impl Demand {
         let outage = faults.iter().filter_map(start_of_outage).min();
         let has_later_work = self.timings.iter().any(|timing| timing.due >= success);
         has_later_work.then(|| outage.unwrap_or(success))
+    }
+
+    /// A fault that is there from the beginning is a condition of the run, and no event in it.
+    fn may_hide_outage(&self, fault: &Span) -> bool {
+        let (Some(onset), Some(started)) = (fault.onset(), self.started) else { return false };
+        fault.kind.causes_outage()
+            && onset > SimTime::ZERO
+            && onset.saturating_add(BACKLOG_MAX) < started
+            && fault.until(SimTime::MAX) > started
     }
 
     /// A client has settled once it has succeeded and emptied its queue. If it begins only after
@@ -264,6 +279,11 @@ impl Demand {
     /// The value of a measure, or the reason why it has none. If no operation has succeeded, a
     /// latency would only show how long the clients were willing to wait.
     pub(super) fn value(&self, measure: ClientMeasure) -> Result<f64, &'static str> {
+        let shows_outages =
+            matches!(measure, ClientMeasure::LongestSilence | ClientMeasure::Latency(_, 990..));
+        if shows_outages && self.has_unclear_start {
+            return Err("a fault began before the first operation succeeded; let it begin later");
+        }
         let (class, why) = match measure {
             ClientMeasure::Latency(OperationClass::Reads, _) => {
                 (OperationClass::Reads, "no read succeeded")
@@ -301,13 +321,16 @@ impl Demand {
     }
 
     /// The successes per second among the operations that were sent between the start-up and the
-    /// end of the load, however late they ended.
+    /// end of the load. They may end later, unless an outage has held them back until then.
     fn throughput(&self) -> Option<f64> {
         let first_due = self.timings.iter().map(|timing| timing.due).min()?;
         let last_end = self.timings.iter().map(|timing| timing.ended).max()?;
         let from = self.started.unwrap_or(first_due);
         let until = self.workloads_until.unwrap_or(last_end);
-        let successes = self.successes().filter(|timing| timing.sent >= from).count();
+        let outages = Outages::of(self.successes());
+        let is_in_time = |timing: &Timing| timing.ended <= until || !outages.has_held(timing);
+        let successes = self.successes().filter(|timing| timing.sent >= from && is_in_time(timing));
+        let successes = successes.count();
         // The backlog of the start-up must not lift the throughput above the rate.
         let has_not_failed = |timing: &&Timing| {
             !matches!(timing.ending, OperationEnd::Refused | OperationEnd::Unanswered)
@@ -317,14 +340,15 @@ impl Demand {
         (from < until).then(|| successes as f64 / (until - from).as_secs_f64())
     }
 
-    /// The share of operations that were sent in time and succeeded. An operation that the end of
-    /// the run has only just cut off does not count.
+    /// The share of operations that were sent in time, and succeeded without waiting through an
+    /// outage. An operation that the end of the run has only just cut off does not count.
     ///
     /// A client without a rate sends nothing while it waits, which would make a long outage look
     /// like a few slow operations. Its lost time therefore counts as all the operations that would
     /// usually have succeeded in it.
     fn availability(&self) -> Option<f64> {
         let usual_times = self.usual_times();
+        let outages = Outages::of(self.successes());
         let (mut served, mut missed) = (0.0, 0.0);
         for timing in &self.timings {
             let client = self.clients.get(timing.client.index());
@@ -338,7 +362,8 @@ impl Demand {
             let usual = usual_times(timing.client).filter(|time| has_no_rate && !time.is_zero());
             let operations_in =
                 |time: Duration| usual.map_or(0.0, |usual| time.div_duration_f64(usual));
-            if timing.ending == OperationEnd::Succeeded && !self.is_overdue(timing) {
+            let is_late = self.is_overdue(timing) || (!has_no_rate && outages.has_held(timing));
+            if timing.ending == OperationEnd::Succeeded && !is_late {
                 served += 1.0;
                 // With a rate, this many would have become overdue behind it.
                 missed +=

@@ -5,6 +5,7 @@ pub(crate) mod costs;
 pub(crate) mod counters;
 pub(crate) mod latency;
 pub(crate) mod main_measures;
+mod outages;
 pub(crate) mod received;
 pub(crate) mod standard;
 pub(crate) mod workloads;

@@ -127,7 +127,7 @@ pub const STANDARD_MEASURES: &[StandardMeasure] = &[
         "messages_per_second",
         Traffic::Messages,
         Per::Second,
-        "the rate of messages between hosts; without clients, that of an idle cluster",
+        "the rate of messages between hosts, including heartbeats",
     ),
     of_cost(
         MESSAGES_PER_OPERATION,
