@@ -144,6 +144,13 @@ impl Kernel {
         let booting = self.members().iter().filter(is_about_to_boot).copied().collect();
         self.core.milestones.convergence =
             ConvergenceTimes { since: self.core.now, ..ConvergenceTimes::default() };
+        self.core.milestones.is_convergence_suspended = false;
         self.nodes.await_convergence(booting, &mut self.core);
+    }
+
+    /// Stops following the hosts until the next [`Kernel::await_convergence`], which saves time
+    /// while a fault keeps them apart.
+    pub fn suspend_convergence(&mut self) {
+        self.core.milestones.is_convergence_suspended = true;
     }
 }

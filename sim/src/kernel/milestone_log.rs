@@ -14,6 +14,8 @@ pub struct MilestoneLog {
     /// Empty unless the caller has asked for the times of each host.
     pub(crate) host_times: Vec<HostTimes>,
     pub(crate) convergence: ConvergenceTimes,
+    /// Whether `convergence` stands still, because it will begin anew.
+    pub(crate) is_convergence_suspended: bool,
 }
 
 impl MilestoneLog {

@@ -167,7 +167,7 @@ impl<N: Node> MilestoneTracker<N> {
         if !self.pending_by_host.is_empty() {
             self.evaluate_by_host(host, nodes, core);
         }
-        if self.convergence.is_open() {
+        if self.convergence.is_open() && !core.milestones.is_convergence_suspended {
             self.evaluate_convergence(Some(host), nodes, core);
         }
         if core.shared.tracing {

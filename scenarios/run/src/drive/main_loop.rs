@@ -130,7 +130,12 @@ impl Run<'_> {
     fn time_convergence(&mut self) {
         let awaits_heal = self.injector.heal_at().is_some() && !self.injector.has_healed();
         let log = &mut self.injector.active.log;
-        if !log.is_convergence_timed && (!awaits_heal || log.have_all_ended()) {
+        if log.is_convergence_timed {
+            return;
+        }
+        if awaits_heal && !log.have_all_ended() {
+            self.world.suspend_convergence();
+        } else {
             log.is_convergence_timed = true;
             self.world.await_convergence();
         }
