@@ -7,6 +7,7 @@ use seedbed_interface::FaultClass;
 use seedbed_sim::Rng;
 use serde_json::{Value, json};
 
+use super::regime::Load;
 use super::scope::FaultScope;
 use super::{Draft, chance, pick};
 use crate::format::generate::{Magnitude, MagnitudeUnit, draw_between};
@@ -79,7 +80,8 @@ impl Draft<'_> {
         // A thin link matters most with large values, so that combination gets more seeds.
         let ninths = if value_bytes > LARGE_BYTES { 3 } else { 1 };
         let is_possible = scope.allows(RandomKind::Bandwidth) && self.hosts.len() > 1;
-        if !is_possible || !chance(&mut rng, ninths, 9) {
+        // A crowd would saturate such a link for good, in a long run that ends as too slow.
+        if !is_possible || self.regime.load == Load::Crowd || !chance(&mut rng, ninths, 9) {
             return None;
         }
         // One value takes a part of the shortest period, so a batch can outlast a timeout.

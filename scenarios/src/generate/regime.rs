@@ -64,10 +64,10 @@ const STEADY: Traits = Traits { is_steady: true, ..USUAL };
 /// The regimes, each with its chances in 200. All other seeds are usual.
 const REGIMES: [(u64, Traits); 9] = [
     (12, Traits { is_distant: true, ..USUAL }),
-    (3, Traits { load: Load::Crowd, ..USUAL }),
+    (2, Traits { load: Load::Crowd, ..USUAL }),
     (1, Traits { load: Load::Crowd, is_distant: true, ..USUAL }),
-    (2, Traits { is_long: true, ..USUAL }),
-    (7, Traits { load: Load::Crowd, ..STEADY }),
+    (1, Traits { is_long: true, ..USUAL }),
+    (5, Traits { load: Load::Crowd, ..STEADY }),
     (1, Traits { load: Load::Crowd, is_distant: true, ..STEADY }),
     (2, Traits { is_long: true, ..STEADY }),
     (1, Traits { is_long: true, is_distant: true, ..STEADY }),

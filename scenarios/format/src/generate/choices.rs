@@ -22,7 +22,8 @@ fn as_choice(value: &Value) -> Option<(&str, &Value)> {
 
 /// A misspelled choice counts too, so that [`check_choices`] reports it.
 pub(crate) fn has_choices(value: &Value) -> bool {
-    if as_choice(value).is_some_and(|(key, _)| nearest(key, CHOICES).is_some()) {
+    let is_choice = |key| CHOICES.contains(&key) || nearest(key, CHOICES).is_some();
+    if as_choice(value).is_some_and(|(key, _)| is_choice(key)) {
         return true;
     }
     match value {
