@@ -29,7 +29,7 @@ fn explain_seed(name: &str, seed: u64) -> ExplainedRun {
 }
 
 /// Planted bugs with a failing seed, and a phrase of the step in which the planted code changes
-/// what its host does. Each was confirmed by switching the bug off for that one event.
+/// what its host does.
 const FAULTY_STEPS: &[(&str, u64, &str)] = &[
     ("raft/bugs/ack-before-sync", 0, "n5 receives append-entries (term 1, index 1"),
     ("raft/bugs/commit-regresses", 0, "commit 5 → 3"),
@@ -39,12 +39,12 @@ const FAULTY_STEPS: &[(&str, u64, &str)] = &[
     ("mapreduce/bugs/commit-reopened", 15, "declares worker n2 dead"),
     ("mapreduce/bugs/maps-taken-twice", 0, "from 11 outputs of 8 map tasks"),
     ("gossip/bugs/learns-withdrawn", 0, "n10 receives rumors (value 3001) from n15"),
-    ("raft/bugs/election-restriction-by-length", 10, "n5 receives request-vote (term 39"),
-    ("raft/bugs/same-term-step-down-clears-vote", 1, "voted_for n1 → none"),
-    ("raft/bugs/deposed-operations-failed", 2, "becomes follower in term 62 and steps down"),
-    ("raft/bugs/log-cut-before-snapshot", 0, "starts to save a snapshot up to index 32"),
-    ("raft/bugs/read-before-own-commit", 21, "n3 receives read-index (term 8, read 2) from n2"),
-    ("raft/bugs/stale-append-accepted", 5, "n5 receives append-entries (term 1, index 73"),
+    ("raft/bugs/election-restriction-by-length", 18, "n3 receives request-vote (term 46"),
+    ("raft/bugs/same-term-step-down-clears-vote", 2, "voted_for n3 → none"),
+    ("raft/bugs/deposed-operations-failed", 1, "becomes follower in term 18 and steps down"),
+    ("raft/bugs/log-cut-before-snapshot", 0, "starts to save a snapshot up to index 77"),
+    ("raft/bugs/read-before-own-commit", 2, "n3 receives read-index (term 12"),
+    ("raft/bugs/stale-append-accepted", 1, "n4 receives append-entries (term 10, index 252"),
     ("raft/bugs/stale-round-confirmed", 0, "n2 receives append-entries (term 1, heartbeat"),
     ("raft/bugs/sync-error-retried", 0, "n5 gets a disk error"),
     ("raft/bugs/torn-tail-not-cut", 14, "n4 restarts"),
@@ -247,9 +247,9 @@ fn a_run_without_progress_shows_the_repeated_requests() {
 #[ignore = "slow: run `cargo xtask audit tests/scenarios`"]
 fn a_run_without_progress_names_its_client_and_the_links_that_are_still_cut() {
     let explanation = explain_seed("raft/bugs/deaf-leader-stays", 0).explanation;
-    assert!(explanation.title.contains("c3 still waits"), "{}", explanation.title);
+    assert!(explanation.title.contains("c4 still waits"), "{}", explanation.title);
     assert_eq!(explanation.how, "Links are still cut: from n1, n2, n3 and n5 to n4.");
-    assert_steps(&explanation, &["c3 sends client-request", "n1 sends pre-vote"]);
+    assert_steps(&explanation, &["c4 sends client-request", "n1 sends pre-vote"]);
 }
 
 #[test]

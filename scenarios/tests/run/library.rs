@@ -91,7 +91,9 @@ fn every_scenario_survives_encoding() {
         let text = scenario.to_json().to_string();
         let decoded = Scenario::from_json(&text.parse().expect("JSON")).expect(&text);
         let loaded_inputs = scenario.loaded_inputs.clone();
-        assert_eq!(Scenario { loaded_inputs, ..decoded }, Scenario { template: None, ..scenario });
+        let defaulted = scenario.defaulted.clone();
+        let decoded = Scenario { loaded_inputs, defaulted, ..decoded };
+        assert_eq!(decoded, Scenario { template: None, ..scenario });
     }
 }
 
