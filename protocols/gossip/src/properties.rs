@@ -1,7 +1,6 @@
 //! The milestones and defaults that gossip shares with the course's Plumtree.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use seedbed_common::generate::json;
@@ -45,21 +44,24 @@ pub fn state_converged<N: GossipNode>() -> Milestone<N> {
 /// A host has caught up once it knows all values that any host knew. If none knew any, it needs
 /// the first one.
 fn catch_up<N: GossipNode>(world: &View<'_, N>) -> impl FnMut(NodeId, &N) -> bool + use<N> {
-    let mut all = BTreeSet::new();
-    for (_, node) in world.nodes() {
-        all.extend(node.values());
-    }
-    let mut wanted = Vec::from_iter(all);
+    let mut held = Vec::from_iter(world.nodes().flat_map(|(_, node)| node.values()));
+    held.sort();
+    // Nearly all values have already reached every host.
+    let hosts = world.nodes().count();
+    let rare = held.chunk_by(u64::eq).filter(|copies| copies.len() < hosts);
+    let mut wanted = Vec::from_iter(rare.map(|copies| copies[0]));
+    let mut has_data = !held.is_empty();
     let mut counts: HostMap<usize> = HostMap::default();
     move |host, node| {
-        if wanted.is_empty() {
-            wanted.extend(node.values().next());
+        if !has_data && let Some(first) = node.values().next() {
+            wanted.push(first);
+            has_data = true;
         }
         let count = counts.get_or_insert_with(host, || 0);
         while wanted.get(*count).is_some_and(|value| node.knows(*value)) {
             *count += 1;
         }
-        !wanted.is_empty() && *count == wanted.len()
+        has_data && *count == wanted.len()
     }
 }
 
