@@ -78,6 +78,9 @@ pub use row::Columns;
 
 use crate::dynamo::replica;
 
+/// The faults that lose unsynced writes. After a failed sync, a host reboots its machine.
+const POWER_LOSSES: [RandomKind; 2] = [RandomKind::Crash, RandomKind::FailedSync];
+
 impl Protocol for Cassandra {
     const INFO: ProtocolInfo = ProtocolInfo {
         options: CassandraParams::schema,
@@ -104,7 +107,7 @@ impl Protocol for Cassandra {
         let mut waivers = vec![Waiver::new("acked-rows-kept", reason).when(steps)];
         if params.sync_period.is_some() {
             let reason = "with `sync_period`, a crash loses acknowledged writes";
-            let crashes = Circumstance::Faults(&[RandomKind::Crash]);
+            let crashes = Circumstance::Faults(&POWER_LOSSES);
             waivers.push(Waiver::new("eventual-convergence", reason).when(crashes));
         }
         Contract {
@@ -148,7 +151,7 @@ impl Protocol for Cassandra {
             }
             // With a periodic commit log and a crash, the contract would leave no history check.
             if params.sync_period.is_some() {
-                fields = fields.without_faults([RandomKind::Crash], "a crash loses writes");
+                fields = fields.without_faults(POWER_LOSSES, "a crash loses writes");
             }
             fields
         };
