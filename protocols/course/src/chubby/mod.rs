@@ -255,6 +255,9 @@ impl Protocol for Chubby {
             "membership": one_of(["0%", "10%", "40%"]),
             "pause": between("30ms", "1s"),
             "timeout": between("1s", "1min"),
+            // A library holds its requests during a failover. Each retry would add a write with an
+            // unknown outcome to the same file, until the history is too hard to check.
+            "retries": false,
         });
         let separate = json!({ "chubby": 3, "node": between(2, 3), STORE: between(0, 1) });
         // Without `noop`, Raft's reads may wait for ever.

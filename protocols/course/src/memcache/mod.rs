@@ -203,6 +203,7 @@ impl Protocol for Memcache {
             }))
             .zones(json!({}))
             .workloads([one_of([generated_load(&["get", "delete"]), load_with(&CACHED_READS)])])
+            .crowds([generated_crowd()])
             .checks(checks);
         let two_regions = one_region
             .clone()
@@ -224,13 +225,15 @@ impl Protocol for Memcache {
             one_region.clone().params(json!({ "failover": "rehash" })).checks(json!([]));
         let warm = Declaration::one_of([one_region, two_regions]);
 
-        // Without `get`, all operations run at the master, which is a single copy.
-        let uncached = warm.clone().workloads([load_with(&[])]).checks(["linearizable"]);
+        // Without `get`, all operations run at the master, which is a single copy. A crowd would
+        // bring its own gets.
+        let uncached = warm.clone().workloads([load_with(&[])]).crowds(json!([]));
+        let uncached = uncached.checks(["linearizable"]);
         let bank = json!([{ "bank": { "accounts": between(2, 10) } }]);
         let bank = warm.clone().workloads(bank).checks(["bank"]);
         let mut alternatives = vec![warm; 7];
         alternatives.extend([cold_cluster.clone(), cold_cluster, rehashing, uncached, bank]);
-        Declaration::one_of(alternatives).crowds([generated_crowd()])
+        Declaration::one_of(alternatives)
     }
 
     fn view(&self, picture: &mut Picture) {
