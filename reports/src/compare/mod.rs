@@ -94,8 +94,8 @@ pub struct QuantityComparison {
     /// Whether some run has several values. The medians and means then count them all, while the
     /// ratios compare the mean of each run.
     pub has_repeats: bool,
-    /// Whether some values in each result only show how long the clients were willing to wait.
-    /// Its statistics are then lower bounds, and there are no ratios.
+    /// Whether most values in each result only show how long the clients were willing to wait.
+    /// There are then no ratios. The means have none even if there is only one such value.
     pub is_lower_bound: [bool; 2],
     /// Whether runs are paired by seed. Pairing requires that the two results share most seeds.
     pub paired: bool,
@@ -119,8 +119,8 @@ struct Side {
     numbers: BTreeMap<String, BTreeMap<u64, f64>>,
     /// By measure, the values of all its occurrences in all runs.
     occurrences: BTreeMap<String, Vec<f64>>,
-    /// The measures that are only a lower bound in some run.
-    timed_out: BTreeSet<String>,
+    /// By measure, the number of runs in which it is only a lower bound.
+    timed_out: BTreeMap<String, u64>,
 }
 
 #[derive(Debug)]
@@ -217,7 +217,9 @@ impl Side {
         for (name, time) in record.milestones_after_heal {
             number(format!("milestones_after_heal.{name}"), time as f64);
         }
-        self.timed_out.extend(record.timed_out);
+        for name in record.timed_out {
+            *self.timed_out.entry(name).or_default() += 1;
+        }
         let outcome = RunOutcome { verdict: record.verdict, property: record.property };
         self.outcomes.insert(seed, outcome);
     }
@@ -297,8 +299,8 @@ impl QuantityComparison {
             None => numbers[side].values().copied().collect(),
         });
         let has_repeats = (0..2).any(|side| numbers[side].len() as u64 > runs[side]);
-        let is_lower_bound = sides.map(|side| side.timed_out.contains(name));
-        let is_comparable = is_lower_bound == [false, false];
+        let timed_out = sides.map(|side| side.timed_out.get(name).copied().unwrap_or(0));
+        let is_lower_bound = [0, 1].map(|side| 2 * timed_out[side] > runs[side]);
         let told = |number: f64| number.is_finite().then_some(number);
         QuantityComparison {
             name: name.to_owned(),
@@ -312,8 +314,8 @@ impl QuantityComparison {
                     if numbers.is_empty() { None } else { told(median(&mut numbers)) }
                 },
             ),
-            median_ratio: ratios.median.filter(|_| is_comparable),
-            mean_ratio: ratios.mean.filter(|_| is_comparable),
+            median_ratio: ratios.median.filter(|_| is_lower_bound == [false, false]),
+            mean_ratio: ratios.mean.filter(|_| timed_out == [0, 0]),
         }
     }
 }

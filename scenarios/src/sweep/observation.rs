@@ -11,14 +11,18 @@ pub struct Observation {
     pub(super) value: Option<f64>,
     /// Whether clients gave up, so that the true value could be any higher.
     is_timed_out: bool,
+    /// Whether the value is missing although some operations have succeeded.
+    is_withheld: bool,
 }
 
 impl Observation {
     /// One observation for each time that the measure occurred in the run.
     pub(super) fn all_in(record: &RunRecord, measure: &str) -> Vec<Observation> {
         let is_timed_out = record.timed_out.iter().any(|name| name == measure);
-        let observe = |value| Observation { seed: record.seed, value, is_timed_out };
         let mut values = record.values(measure);
+        let is_withheld =
+            is_timed_out && values.is_empty() && record.number("operations_ok") != Some(0.0);
+        let observe = |value| Observation { seed: record.seed, value, is_timed_out, is_withheld };
         // A latency has no value if the clients gave up on every operation.
         if is_timed_out && values.is_empty() {
             values.push(None);
@@ -43,6 +47,10 @@ pub(super) fn describe_uncertainty(values: &[Observation]) -> String {
     let unfinished = unfinished.count() as u64;
     if unfinished > 0 {
         return format!("{} never finished", count_of(unfinished, "case"));
+    }
+    let withheld = values.iter().filter(|one| one.is_withheld).count() as u64;
+    if withheld > 0 {
+        return format!("it has no value in {}", count_of(withheld, "run"));
     }
     let runs = count_of(values.iter().filter(|one| one.is_timed_out).count() as u64, "run");
     format!("clients gave up in {runs}; raise their `timeout` above the bound")

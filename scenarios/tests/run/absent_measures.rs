@@ -140,7 +140,9 @@ fn a_job_that_outlasts_the_default_heal_has_no_time() {
         "protocol": "mapreduce", "params": { "backup_after": null }, "measures": ["job_time"],
         "faults": [{ "slow": { "at": "0s", "select": "worker:1", "speed": "0.1%" } }],
     });
-    assert!(run(&scenario).absent["job_time_ns"].contains("end.heal_at"));
+    let record = run(&scenario);
+    assert!(record.absent["job_time_ns"].contains("end.heal_at"));
+    assert_eq!(record.timed_out, ["job_time_ns"], "a bound must not ignore this run");
     scenario["end"] = json!({ "heal_at": "2h" });
     assert!(run(&scenario).measures["job_time_ns"] > 1200e9);
 }

@@ -63,6 +63,7 @@ fn a_crash_during_the_start_up_does_not_hide_its_outage() {
         "end": { "heal_at": "30s" }, "measures": ["longest_silence"],
     }));
     assert!(record.absent["longest_silence_ns"].contains("let it begin later"));
+    assert!(record.timed_out.iter().any(|name| name == "longest_silence_ns"));
 }
 
 #[test]
@@ -89,4 +90,24 @@ fn a_percentile_does_not_lengthen_an_outage() {
     };
     let with_percentile = silence(json!(["longest_silence", "latency_p99"]));
     assert_eq!(with_percentile, silence(json!(["longest_silence"])));
+}
+
+#[test]
+fn the_first_operations_of_late_clients_still_show_an_outage() {
+    let workload = json!({ "clients": 30, "rate": "10/s", "even": true, "timeout": "5s" });
+    let scenario = json!({
+        "protocol": "raft", "workloads": [{ "log": workload }], "end": { "heal_at": "30s" },
+        "faults": [{ "crash": { "at": "1s", "select": "all", "for": "1500ms" } }],
+    });
+    assert!(milliseconds(&scenario, "latency_p99_ns") > 1000.0);
+}
+
+#[test]
+fn a_latency_without_any_success_stays_open_ended() {
+    let record = run(&json!({
+        "protocol": "raft", "end": { "heal_at": "5s" }, "measures": ["latency_p50"],
+        "faults": [{ "pause": { "at": "0s", "select": "all" } }],
+        "workloads": [{ "log": { "timeout": "10ms", "retries": false } }],
+    }));
+    assert!(record.timed_out.iter().any(|name| name == "latency_p50_ns"), "{record:?}");
 }

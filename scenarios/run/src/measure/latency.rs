@@ -107,10 +107,9 @@ impl Demand {
         };
         demand.add_unsent(world);
         let faults = &injector.active.log.spans;
-        let first_fault = faults.iter().filter_map(Span::onset).min();
         demand.started = demand.end_of_start_up(faults);
         demand.has_unclear_start = faults.iter().any(|fault| demand.may_hide_outage(fault));
-        demand.settled = demand.ends_of_own_start_ups(first_fault.unwrap_or(SimTime::MAX));
+        demand.settled = demand.ends_of_own_start_ups(faults);
         demand
     }
 
@@ -142,8 +141,9 @@ impl Demand {
 
     /// A client has settled once it has succeeded and emptied its queue. If it begins only after
     /// the first fault, it has settled with its first write, because any host may serve a read.
-    /// Each rule applies only if most operations remain.
-    fn ends_of_own_start_ups(&self, first_fault: SimTime) -> VecMap<NodeId, SimTime> {
+    /// That write must succeed before any outage could have delayed it. Each rule applies only if most operations remain.
+    fn ends_of_own_start_ups(&self, faults: &[Span]) -> VecMap<NodeId, SimTime> {
+        let first_fault = faults.iter().filter_map(Span::onset).min().unwrap_or(SimTime::MAX);
         let mut found_host = VecMap::new();
         for timing in self.successes().filter(|timing| timing.ended < first_fault) {
             found_host.entry(timing.client).or_insert(timing.ended);
@@ -159,8 +159,13 @@ impl Demand {
         let first_success = self.first_success().unwrap_or(SimTime::MAX);
         let early = self.timings.iter().filter(|timing| timing.due < first_success);
         let early: BTreeSet<NodeId> = early.map(|timing| timing.client).collect();
-        for &Timing { client, due, is_read, .. } in &self.timings {
-            if !is_read && !early.contains(&client) && !client.is_operator() {
+        let outages = faults.iter().filter(|fault| fault.kind.causes_outage());
+        let first_outage = outages.filter_map(Span::onset).min().unwrap_or(SimTime::MAX);
+        let mut writers = BTreeSet::new();
+        for &Timing { client, due, ended, ending, is_read, .. } in &self.timings {
+            let is_first_write = !is_read && !client.is_operator() && writers.insert(client);
+            let is_undisturbed = ending == OperationEnd::Succeeded && ended < first_outage;
+            if is_first_write && is_undisturbed && !early.contains(&client) {
                 found_host.entry(client).or_insert(due.saturating_add(Duration::from_nanos(1)));
             }
         }
@@ -276,12 +281,16 @@ impl Demand {
         self.requests.iter().any(|timing| timing.ending == OperationEnd::Pending)
     }
 
+    /// Whether the measure would show an outage that the start-up may hide.
+    pub(super) fn may_miss_outage(&self, measure: ClientMeasure) -> bool {
+        self.has_unclear_start
+            && matches!(measure, ClientMeasure::LongestSilence | ClientMeasure::Latency(_, 990..))
+    }
+
     /// The value of a measure, or the reason why it has none. If no operation has succeeded, a
     /// latency would only show how long the clients were willing to wait.
     pub(super) fn value(&self, measure: ClientMeasure) -> Result<f64, &'static str> {
-        let shows_outages =
-            matches!(measure, ClientMeasure::LongestSilence | ClientMeasure::Latency(_, 990..));
-        if shows_outages && self.has_unclear_start {
+        if self.may_miss_outage(measure) {
             return Err("a fault began before the first operation succeeded; let it begin later");
         }
         let (class, why) = match measure {

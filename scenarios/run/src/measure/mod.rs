@@ -96,7 +96,8 @@ impl Measurements {
             unfinished.clear();
         }
         measures.retain(|_, number| !number.is_infinite());
-        let timed_out = measures.keys().filter(|key| is_timed_out(key, run.scenario, &demand));
+        let taken = measures.keys().chain(absent.keys());
+        let timed_out = taken.filter(|key| is_timed_out(key, run.scenario, &demand));
         let timed_out = timed_out.cloned().collect();
         Measurements {
             messages,
@@ -113,12 +114,13 @@ impl Measurements {
 }
 
 fn is_timed_out(key: &str, scenario: &Scenario, demand: &Demand) -> bool {
-    let describe =
-        |name: &str, demand: &Demand| StandardMeasure::find(name)?.describe_timeouts(demand);
+    let is_open_ended = |name: &str, demand: &Demand| {
+        StandardMeasure::find(name).is_some_and(|measure| measure.is_open_ended(demand))
+    };
     let named = scenario.measures.iter().find(|measure| measure.name == key);
     match named.and_then(|measure| measure.part.as_ref()) {
-        Some(part) => describe(&part.of, &demand.part(part)).is_some(),
-        None => describe(key, demand).is_some(),
+        Some(part) => is_open_ended(&part.of, &demand.part(part)),
+        None => is_open_ended(key, demand),
     }
 }
 

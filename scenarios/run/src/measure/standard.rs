@@ -262,6 +262,12 @@ impl StandardMeasure {
         Some(format!("{operations} got no answer, so `{name}` is only a lower bound"))
     }
 
+    /// Whether the true value could be any higher than the one that the run has, if it has any.
+    pub(super) fn is_open_ended(&self, demand: &Demand) -> bool {
+        let Source::Clients(measure) = self.source else { return false };
+        demand.unanswered_in(measure).is_some() || demand.may_miss_outage(measure)
+    }
+
     /// Infinite if the measure never finished. The error says why there was nothing to measure.
     pub(super) fn value(
         &self,

@@ -23,7 +23,8 @@ pub(super) fn withhold_figures(run: &Run<'_>, record: &mut RunRecord) {
     record.absent = named.map(|name| (name.clone(), reason.to_owned())).collect();
     record.measures.clear();
     record.unfinished.clear();
-    record.timed_out.clear();
+    // Such a run may have been the slowest, so a bound must not simply leave it out.
+    record.timed_out = record.absent.keys().cloned().collect();
     record.occurrences.clear();
 }
 
