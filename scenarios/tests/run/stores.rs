@@ -110,7 +110,9 @@ fn each_way_to_read_has_its_own_cost() {
 fn a_periodic_commit_log_promises_no_convergence_after_a_failed_sync() {
     let record = run(json!({
         "protocol": "cassandra", "nodes": 3, "params": { "sync_period": "500ms" },
-        "faults": [{ "failed_sync": { "at": "1s", "select": "n3", "chance": "100%", "for": "1s" } }],
+        "faults": [
+            { "failed_sync": { "at": "1s", "select": "n3", "chance": "100%", "for": "1s" } },
+        ],
     }));
     let skipped = record.checks.expect("a report").skipped;
     assert!(skipped["eventual-convergence"].contains("sync_period"), "{skipped:?}");

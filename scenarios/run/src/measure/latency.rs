@@ -141,7 +141,8 @@ impl Demand {
 
     /// A client has settled once it has succeeded and emptied its queue. If it begins only after
     /// the first fault, it has settled with its first write, because any host may serve a read.
-    /// That write must succeed before any outage could have delayed it. Each rule applies only if most operations remain.
+    /// That write must succeed before any outage could have delayed it. Each rule applies only if
+    /// most operations remain.
     fn ends_of_own_start_ups(&self, faults: &[Span]) -> VecMap<NodeId, SimTime> {
         let first_fault = faults.iter().filter_map(Span::onset).min().unwrap_or(SimTime::MAX);
         let mut found_host = VecMap::new();
