@@ -480,9 +480,18 @@ impl Network {
             // Message rules count neither retransmissions nor control segments.
             changes = self.apply_rules(link, kind, false);
         }
+        if let Some(at) = self.quiet_arrival(word, now) {
+            return Delivery::Arrives(at);
+        }
         let route = self.route_changed(link, kind, ports, changes, word, now);
         // The receiver discards corrupted and misdirected segments.
         if route.tampering == Tampering::NONE { route.fate } else { Delivery::Lost }
+    }
+
+    /// Whether all links only add latency, so that none needs a look at its faults.
+    #[inline(always)]
+    pub(crate) fn is_quiet(&self) -> bool {
+        self.quiet_latency.is_some()
     }
 
     /// Whether `ctx.send` uses streams.

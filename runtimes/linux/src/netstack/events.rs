@@ -113,6 +113,9 @@ impl Sockets {
                 stream.fail(ConnectionError::Reset);
                 self.actions.push(SocketAction::Abort(id));
             }
+            ConnectionEvent::Message(payload) if stream.input.is_empty() => {
+                stream.input = payload.bytes.into();
+            }
             ConnectionEvent::Message(payload) => stream.input.extend(&payload.bytes),
             ConnectionEvent::EndOfStream => {
                 stream.has_end = true;

@@ -78,7 +78,6 @@ mod tcp;
 mod types;
 mod udp;
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use seedbed_sim::runtime::RunView;
@@ -118,9 +117,9 @@ pub struct Sockets {
     /// The sequence number of the next ephemeral port.
     next_port: u32,
     /// The connection of each stream. An entry lasts until the socket's close has been flushed.
-    connections: BTreeMap<SocketId, ConnectionId>,
+    connections: VecMap<SocketId, ConnectionId>,
     /// The inverse of `connections`.
-    by_connection: BTreeMap<ConnectionId, SocketId>,
+    by_connection: VecMap<ConnectionId, SocketId>,
     /// The calls since the last flush, in order.
     actions: ActionQueue,
     spare_buffers: SpareBuffers,
@@ -208,8 +207,8 @@ impl Sockets {
             opened: 0,
             ports: VecMap::new(),
             next_port: (ctx.incarnation() - 1).wrapping_mul(PORTS_PER_INCARNATION),
-            connections: BTreeMap::new(),
-            by_connection: BTreeMap::new(),
+            connections: VecMap::new(),
+            by_connection: VecMap::new(),
             actions: ActionQueue::new(Bookmarks::new(ctx)),
             spare_buffers: SpareBuffers::default(),
             touched: VecSet::new(),

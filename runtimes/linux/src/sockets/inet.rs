@@ -71,7 +71,8 @@ impl InetSocket {
         self.is_ipv6() && self.options.is_on(IPPROTO_IPV6, libc::IPV6_V6ONLY)
     }
 
-    fn is_tcp(&self) -> bool {
+    #[inline]
+    pub(super) fn is_tcp(&self) -> bool {
         self.options.socket_type.is_tcp()
     }
 
@@ -274,7 +275,11 @@ impl InetSocket {
         for control in &part.controls {
             check_foreign_control(control.key)?;
         }
-        let count = sockets.write(self.id, &part.bytes)?;
+        self.write_bytes(sockets, &part.bytes)
+    }
+
+    pub(super) fn write_bytes(&mut self, sockets: &mut Sockets, bytes: &[u8]) -> CallResult<usize> {
+        let count = sockets.write(self.id, bytes)?;
         self.has_local_output = self.has_local_peer(sockets);
         Ok(count)
     }
@@ -284,11 +289,22 @@ impl InetSocket {
             return fail(libc::EAGAIN);
         }
         let mut bytes = vec![0; incoming.room.min(sockets.unread_bytes(self.id))];
-        let receive = if incoming.peeks { Sockets::peek_from } else { Sockets::receive_from };
-        match receive(sockets, self.id, &mut bytes) {
-            Err(SocketError::NotConnected) if self.is_read_shut_early() => Ok(Vec::new()),
+        self.read_into(sockets, &mut bytes, incoming.peeks)?;
+        Ok(bytes)
+    }
+
+    #[inline]
+    pub(super) fn read_into(
+        &self,
+        sockets: &mut Sockets,
+        buffer: &mut [u8],
+        peeks: bool,
+    ) -> CallResult<usize> {
+        let receive = if peeks { Sockets::peek_from } else { Sockets::receive_from };
+        match receive(sockets, self.id, buffer) {
+            Err(SocketError::NotConnected) if self.is_read_shut_early() => Ok(0),
             Err(error) => Err(error.into()),
-            Ok(_) => Ok(bytes),
+            Ok((count, _)) => Ok(count),
         }
     }
 

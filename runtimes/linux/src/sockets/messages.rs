@@ -122,7 +122,12 @@ impl MessageLayout {
     pub fn gather(&self, memory: &dyn CallerMemory, part: Range<usize>) -> CallResult<Vec<u8>> {
         let mut bytes = Vec::new();
         for piece in self.pieces(part) {
-            bytes.extend(memory.read_bytes(piece.start, (piece.end - piece.start) as usize)?);
+            let own = memory.read_bytes(piece.start, (piece.end - piece.start) as usize)?;
+            if bytes.is_empty() {
+                bytes = own;
+            } else {
+                bytes.extend(own);
+            }
         }
         Ok(bytes)
     }

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `calls.rs`, `messages.rs` | arguments, flags and batches |
 //! | `requests.rs`, `table.rs` | the messages between the halves, and the sockets of a program |
-//! | `plain.rs` | a short path for the most frequent calls of UDP |
+//! | `plain.rs` | a short path for the most frequent calls of TCP and UDP |
 //! | `options.rs`, `option_rules.rs`, `option_names.rs` | options: values, defaults and checks |
 //! | `proc_net.rs` | the tables in `/proc/net` |
 //! | `inet.rs`, `datagrams.rs` | TCP and UDP, over IPv4 and IPv6 |
@@ -42,7 +42,7 @@ pub use self::control::ControlMessage;
 pub use self::interfaces::control_interface;
 pub use self::messages::{MessageLayout, flags_of_call};
 pub use self::option_rules::HARMLESS;
-pub use self::plain::{PlainUdp, is_plain_transfer};
+pub use self::plain::{PlainSocket, is_plain_transfer};
 pub use self::requests::{
     DESCRIPTOR_FLAGS, Domain, Incoming, Outgoing, Reply, Request, SocketHandle, SocketStatus,
     SocketType,

@@ -71,18 +71,22 @@ impl SocketType {
         Ok(SocketType { domain, kind })
     }
 
+    #[inline]
     pub(super) fn is_stream(self) -> bool {
         self.kind == SOCK_STREAM
     }
 
+    #[inline]
     pub(super) fn is_inet(self) -> bool {
         matches!(self.domain, Domain::Ipv4 | Domain::Ipv6)
     }
 
+    #[inline]
     pub(super) fn is_tcp(self) -> bool {
         self.is_inet() && self.is_stream()
     }
 
+    #[inline]
     pub(super) fn is_udp(self) -> bool {
         self.is_inet() && !self.is_stream()
     }

@@ -8,7 +8,7 @@ use seedbed_sim::VecMap;
 use super::inet::InetSocket;
 use super::netlink::NetlinkSocket;
 use super::unix::UnixSockets;
-use super::{Domain, PlainUdp, Reply, Request, SocketHandle, SocketStatus, SocketType, fail};
+use super::{Domain, PlainSocket, Reply, Request, SocketHandle, SocketStatus, SocketType, fail};
 use crate::errno::CallResult;
 use crate::polling::{READABLE, WRITABLE};
 
@@ -112,20 +112,15 @@ impl SocketTable {
         }
     }
 
-    /// Returns `None` unless the socket is for UDP.
+    /// Returns `None` unless the socket is for TCP or UDP.
     #[inline(always)]
-    pub fn plain_udp<'a>(
+    pub fn plain_socket<'a>(
         &'a mut self,
         sockets: &'a mut Sockets,
         handle: SocketHandle,
-    ) -> Option<PlainUdp<'a>> {
+    ) -> Option<PlainSocket<'a>> {
         let socket = self.inet.get_mut(&handle)?;
-        let has_local_output = &mut self.has_local_output;
-        socket.options.socket_type.is_udp().then_some(PlainUdp {
-            socket,
-            sockets,
-            has_local_output,
-        })
+        Some(PlainSocket { socket, sockets, has_local_output: &mut self.has_local_output })
     }
 
     fn accepted(&self, sockets: &Sockets, handle: SocketHandle, address: Vec<u8>) -> Reply {

@@ -71,7 +71,8 @@ pub(super) fn boot_with(hosts: &[NodeId], start: impl FnOnce()) {
 
 pub(super) fn poll(awaited: Awaited, cx: &Context<'_>) -> Poll<()> {
     let host = me();
-    with_state(|state| {
+    // Most turns of a host poll here. That changes no condition, so no waiter needs a new look.
+    let poll = runtime::with_state(|state| {
         if state.holds(awaited) {
             return Poll::Ready(());
         }
@@ -81,7 +82,8 @@ pub(super) fn poll(awaited: Awaited, cx: &Context<'_>) -> Poll<()> {
             state.waiters.push(Waiter { host, awaited, waker: cx.waker().clone(), is_due: false });
         }
         Poll::Pending
-    })
+    });
+    poll.expect(OUTSIDE)
 }
 
 pub(super) async fn until(awaited: Awaited) {

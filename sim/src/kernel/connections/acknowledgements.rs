@@ -41,9 +41,10 @@ impl Router<'_> {
         }
     }
 
+    #[inline]
     pub(super) fn way_back(&self, id: EndId) -> WayBack {
         let (from, to) = self.connections.link(id.peer());
-        if from == to {
+        if from == to || self.core.network.is_quiet() {
             WayBack::Open
         } else if self.is_cut(id.peer())
             || self.core.network.loses_everything((from, to), self.connections.ports_of(id))

@@ -74,13 +74,21 @@ impl Router<'_> {
     }
 
     /// Whether the link on which the end sends is cut.
+    #[inline]
     fn is_cut(&self, id: EndId) -> bool {
+        if self.core.network.is_quiet() {
+            return false;
+        }
         let (from, to) = self.connections.link(id);
         from != to && (self.core.network.is_cut(from, to) || self.is_port_cut(id))
     }
 
     /// Whether the link on which the end sends is cut or clogged.
+    #[inline]
     fn is_blocked(&self, id: EndId) -> bool {
+        if self.core.network.is_quiet() {
+            return false;
+        }
         let (from, to) = self.connections.link(id);
         from != to && (self.core.network.is_blocked(from, to) || self.is_port_cut(id))
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use seedbed_linux::netstack::Sockets;
-use seedbed_linux::sockets::{PlainUdp, SocketHandle, SocketTable};
+use seedbed_linux::sockets::{PlainSocket, SocketHandle, SocketTable};
 use seedbed_sim::{Context, DiskResult, Node, VecMap};
 
 use super::disk::DiskState;
@@ -103,12 +103,12 @@ impl Io {
         Ok(&mut self.get(id)?.object)
     }
 
-    /// Returns `None` unless the descriptor is a UDP socket with `O_NONBLOCK`.
+    /// Returns `None` unless the descriptor is a TCP or UDP socket with `O_NONBLOCK`.
     #[inline(always)]
-    pub(super) fn nonblocking_udp(&mut self, fd: i32) -> Option<PlainUdp<'_>> {
+    pub(super) fn nonblocking_socket(&mut self, fd: i32) -> Option<PlainSocket<'_>> {
         match self.descriptions.get(self.descriptors.get(&fd)?)? {
             Description { object: Object::Socket(handle), is_nonblocking: true, .. } => {
-                self.socket_table.plain_udp(&mut self.sockets, *handle)
+                self.socket_table.plain_socket(&mut self.sockets, *handle)
             }
             _ => None,
         }

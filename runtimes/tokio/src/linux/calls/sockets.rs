@@ -21,7 +21,7 @@ use crate::linux::thread::{Thread, Wait};
 /// The crate `libc` may lack this number on aarch64.
 const SENDFILE: i64 = syscalls::Sysno::sendfile as i64;
 
-/// Handles the calls of [`PlainUdp`](seedbed_linux::sockets::PlainUdp), unless they may wait.
+/// Handles the calls of [`PlainSocket`](seedbed_linux::sockets::PlainSocket), unless they may wait.
 #[inline(always)]
 pub(super) fn dispatch_plain(thread: &Thread, number: i64, all: &[Word; 6]) -> Option<CallResult> {
     if !is_plain_transfer(number, all.map(Word::bits)) || thread.is_next_poll_a_wait() {
@@ -29,7 +29,10 @@ pub(super) fn dispatch_plain(thread: &Thread, number: i64, all: &[Word; 6]) -> O
     }
     let [fd, mut buffer, length, _, address, size] = *all;
     let mut io = thread.process.io.borrow_mut();
-    let socket = io.nonblocking_udp(fd.int())?;
+    let socket = io.nonblocking_socket(fd.int())?;
+    if !socket.accepts(number, all.map(Word::bits)) {
+        return None;
+    }
     let result = if number == libc::SYS_sendto {
         let to = address.bytes(size.int() as usize).ok().filter(|to| !to.is_empty());
         socket.send(buffer.bytes(length.size()).ok()?, to)
