@@ -232,7 +232,7 @@ fn note(context: &PlotContext<'_>, quantity: &Quantity, statistic: PlotStatistic
     let is_mixed = spreads.any(|runs| runs.runs_without_progress > 0);
     let caveat = is_mixed.then(|| "Some runs made no progress; see the table.".to_owned());
     let mut members = context.members.iter();
-    let has_timeouts = members.any(|one| Observations::of(one.group, quantity).timed_out > 0);
+    let has_timeouts = members.any(|one| Observations::of(one.group, quantity).has_given_up());
     let bound = has_timeouts.then(|| "Where clients gave up, this is a lower bound.".to_owned());
     let caveats = caveat.into_iter().chain(bound);
     sentences([context.meaning(quantity), spread.to_owned()].into_iter().chain(caveats))

@@ -58,6 +58,11 @@ impl<'a> Observations<'a> {
         self.measured_runs > 0
     }
 
+    /// Whether clients gave up in a run that has a value.
+    pub(super) fn has_given_up(&self) -> bool {
+        self.timed_out > self.runs.saturating_sub(self.measured_runs)
+    }
+
     pub(super) fn quantile(&self, thousandths: u64) -> Option<f64> {
         self.sample?.quantile(thousandths, self.total)
     }

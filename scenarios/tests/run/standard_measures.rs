@@ -342,6 +342,16 @@ fn crashed_hosts_do_not_decide_the_spread_time() {
 }
 
 #[test]
+fn a_brief_crash_does_not_excuse_the_hosts_that_a_rumor_has_missed() {
+    let scenario = json!({
+        "protocol": "gossip", "nodes": 20, "end": { "heal_at": "10s" },
+        "params": { "anti_entropy": null, "rumors": { "k": 1 } },
+        "faults": [{ "crash": { "at": "9s", "select": "all", "for": "500ms" } }],
+    });
+    assert!(measure("reliability", scenario) < 0.9);
+}
+
+#[test]
 fn the_default_run_is_long_enough_for_a_named_percentile() {
     let scenario = json!({ "protocol": "kv", "network": { "loss": "2%" } });
     assert!(measure("latency_p99_ns", scenario) > 250.0 * MILLISECOND);

@@ -111,3 +111,47 @@ fn a_latency_without_any_success_stays_open_ended() {
     }));
     assert!(record.timed_out.iter().any(|name| name == "latency_p50_ns"), "{record:?}");
 }
+
+#[test]
+fn a_delay_shows_even_if_it_meets_only_the_first_write_of_each_client() {
+    let scenario = json!({
+        "protocol": "raft", "end": { "heal_at": "100s" }, "measures": ["latency_p99"],
+        "workloads": [{ "log": { "clients": 100, "rate": "10/s", "even": true } }],
+        "faults": [{ "delay": { "at": "2s", "select": "all", "by": "50ms", "for": "5s" } }],
+    });
+    assert!(milliseconds(&scenario, "latency_p99_ns") > 200.0);
+}
+
+/// The availability of Raft between two times, if it lacks a quorum from 10 s until 15 s.
+fn availability_between(from: &str, until: &str, clients: &Value) -> f64 {
+    let part = json!({ "of": "availability", "from": from, "until": until });
+    let scenario = json!({
+        "protocol": "raft", "workloads": [{ "log": clients }], "end": { "heal_at": "20s" },
+        "faults": [{ "crash": { "at": "10s", "select": "random:3", "for": "5s" } }],
+        "measures": [{ "name": "period", "part": part }],
+    });
+    run(&scenario).measures["period"]
+}
+
+#[test]
+fn a_period_within_an_outage_is_unavailable_for_patient_clients() {
+    let patient = json!({ "clients": 100, "rate": "10/s", "even": true, "timeout": "30s" });
+    assert!(availability_between("10s", "13s", &patient) < 0.1);
+}
+
+#[test]
+fn lost_time_counts_in_the_period_in_which_it_passes() {
+    let busy = json!({ "clients": 3, "rate": null, "timeout": "30s" });
+    assert!(availability_between("8s", "10s", &busy) > 0.98);
+    assert!(availability_between("12s", "18s", &busy) < 0.6);
+}
+
+#[test]
+fn a_throughput_has_no_value_if_the_start_up_may_hide_an_outage() {
+    let record = run(&json!({
+        "protocol": "mapreduce", "measures": ["throughput"],
+        "workloads": [{ "jobs": { "job": { "run": "sort" }, "times": 5 } }],
+        "faults": [{ "crash": { "at": "1s", "select": "worker:2", "for": "30s" } }],
+    }));
+    assert!(record.absent["throughput"].contains("before the first operation succeeded"));
+}

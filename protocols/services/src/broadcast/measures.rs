@@ -35,11 +35,27 @@ struct ReachMeasure {
 #[derive(Debug)]
 struct ValueProgress {
     begun: SimTime,
-    last: SimTime,
-    /// The hosts that were up at the first delivery, except those that crashed without the value.
+    /// The latest delivery by a second or later host that is not `interrupted`.
+    last: Option<SimTime>,
+    /// The hosts that were up at the first delivery.
     hosts: HostSet,
     /// The subset of `hosts` that has delivered the value.
     reached: HostSet,
+    /// The hosts that crashed without the value. Their downtime is not a time of the protocol.
+    interrupted: HostSet,
+}
+
+impl ValueProgress {
+    /// The number of hosts that lack the value. Only those that run now count, so a crash excuses a
+    /// host until it is back.
+    fn missed_among(&self, running: &[NodeId]) -> usize {
+        let lacks = |host: &&NodeId| self.hosts.contains(**host) && !self.reached.contains(**host);
+        running.iter().filter(lacks).count()
+    }
+}
+
+fn running_hosts<N: Node>(world: &View<'_, N>) -> Vec<NodeId> {
+    world.nodes().map(|(host, _)| host).collect()
 }
 
 impl ReachMeasure {
@@ -49,17 +65,14 @@ impl ReachMeasure {
         if self.has_withdrawals {
             return Vec::new();
         }
-        let running: Vec<NodeId> = world.nodes().map(|(host, _)| host).collect();
+        let running = running_hosts(world);
         let time = |value: &ValueProgress| {
-            let lacks =
-                |host: &NodeId| value.hosts.contains(*host) && !value.reached.contains(*host);
-            if running.iter().any(lacks) {
-                f64::INFINITY
-            } else {
-                (value.last - value.begun).as_nanos() as f64
+            if value.missed_among(&running) > 0 {
+                return Some(f64::INFINITY);
             }
+            Some((value.last? - value.begun).as_nanos() as f64)
         };
-        self.values.values().filter(|value| value.hosts.count() > 1).map(time).collect()
+        self.values.values().filter_map(time).collect()
     }
 }
 
@@ -96,9 +109,8 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         }
         if let Observation::Crashed { host } = *seen {
             for value in self.values.values_mut().filter(|value| !value.reached.contains(host)) {
-                value.hosts.remove(host);
+                value.interrupted.insert(host);
             }
-            self.values.retain(|_, value| value.hosts.count() > 0);
         }
         let Observation::Delivered { host, item } = seen else { return };
         let now = world.now();
@@ -107,10 +119,12 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
             for (host, _) in world.nodes() {
                 hosts.insert(host);
             }
-            ValueProgress { begun: now, last: now, hosts, reached: HostSet::default() }
+            let (reached, interrupted) = (HostSet::default(), HostSet::default());
+            ValueProgress { begun: now, last: None, hosts, reached, interrupted }
         });
-        if spread.hosts.contains(*host) && spread.reached.insert(*host) {
-            spread.last = now;
+        let is_news = spread.hosts.contains(*host) && spread.reached.insert(*host);
+        if is_news && spread.reached.count() > 1 && !spread.interrupted.contains(*host) {
+            spread.last = Some(now);
         }
     }
 
@@ -120,10 +134,12 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         }
         match self.metric {
             ReachMetric::Reliability => {
-                let shares = self.values.values();
-                let shares =
-                    shares.map(|value| value.reached.count() as f64 / value.hosts.count() as f64);
-                Some(shares.sum::<f64>() / self.values.len() as f64)
+                let running = running_hosts(world);
+                let share = |value: &ValueProgress| {
+                    let reached = value.reached.count() as f64;
+                    reached / (reached + value.missed_among(&running) as f64)
+                };
+                Some(self.values.values().map(share).sum::<f64>() / self.values.len() as f64)
             }
             ReachMetric::Median => {
                 let mut times_ns = self.spread_times_ns(world);

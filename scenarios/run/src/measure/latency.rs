@@ -1,17 +1,18 @@
 //! Throughput, latency and availability, as the clients see them.
 //!
-//! Rates and latencies leave out the *start-up*, which lasts until the first operation succeeds,
-//! because it would otherwise decide the high percentiles of a short run. If a fault makes it long,
-//! it is an outage from that fault on. Availability always counts from the beginning.
+//! Rates and latencies leave out the [start-up](super::start_up). Availability always counts from
+//! the beginning.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use seedbed_format::{MeasurePart, Nanos};
-use seedbed_sim::{NodeId, SimTime, VecMap};
+use seedbed_sim::{NodeId, SimTime};
 
 use super::outages::Outages;
-use crate::faults::{FaultInjector, Span};
+use super::start_up::StartUp;
+use crate::faults::FaultInjector;
 use crate::util::quantile::{nearest_rank, percentile};
 use crate::util::text::count_of;
 use crate::util::timing::{Latency, OperationEnd, Timing, Timings, latencies};
@@ -68,15 +69,13 @@ pub(crate) struct Demand {
     requests: Vec<Timing>,
     /// The settings of each client.
     clients: Vec<ClientLimits>,
-    /// The end of the start-up. `None` if nothing was due after the first success, as in a run with
-    /// a single job. The start-up then cannot be told from the work, and nothing is left out.
-    started: Option<SimTime>,
-    /// Whether a fault has begun during a long start-up and outlasted it. Nothing then tells how
-    /// much of that time was an outage.
-    has_unclear_start: bool,
-    /// The end of each client's own start-up, in which it had to find the right host and to work
-    /// off the operations that became due meanwhile.
-    settled: VecMap<NodeId, SimTime>,
+    start_up: StartUp,
+    /// Those of these clients in the whole run. A short period may have only slow successes.
+    outages: Outages,
+    /// The period of a part.
+    period: Range<SimTime>,
+    /// The operations that were due before that period, and ended after its start.
+    overlapping: Vec<Timing>,
     /// The time until which the workloads have gone on, unless they ran out of operations.
     workloads_until: Option<SimTime>,
 }
@@ -96,88 +95,21 @@ impl Demand {
             backlog_max: config.timeout.min(BACKLOG_MAX),
             has_rate: config.interval.is_some(),
         });
+        let outages = Outages::of(operations.iter());
         let mut demand = Demand {
             timings: operations,
             requests,
             clients: clients.collect(),
-            started: None,
-            has_unclear_start: false,
-            settled: VecMap::new(),
+            start_up: StartUp::default(),
+            outages,
+            period: SimTime::ZERO..SimTime::MAX,
+            overlapping: Vec::new(),
             workloads_until: world.clients().workloads_until(),
         };
         demand.add_unsent(world);
-        let faults = &injector.active.log.spans;
-        demand.started = demand.end_of_start_up(faults);
-        demand.has_unclear_start = faults.iter().any(|fault| demand.may_hide_outage(fault));
-        demand.settled = demand.ends_of_own_start_ups(faults);
+        let load_end = demand.workloads_until.unwrap_or(world.now());
+        demand.start_up = StartUp::of(&demand.timings, &injector.active.log.spans, load_end);
         demand
-    }
-
-    fn end_of_start_up(&self, faults: &[Span]) -> Option<SimTime> {
-        let success = self.first_success()?;
-        // A fault has held up the first success only if it had to end first. A short one may just
-        // have happened during the start-up.
-        let start_of_outage = |fault: &Span| {
-            let (onset, end) = (fault.onset()?, fault.until(SimTime::MAX));
-            let is_long = end <= success && end - onset >= success - end;
-            let is_early = end <= success
-                && onset.saturating_add(BACKLOG_MAX) < success
-                && (end - onset) * 3 >= success - end;
-            (is_long || is_early).then_some(onset)
-        };
-        let outage = faults.iter().filter_map(start_of_outage).min();
-        let has_later_work = self.timings.iter().any(|timing| timing.due >= success);
-        has_later_work.then(|| outage.unwrap_or(success))
-    }
-
-    /// A fault that is there from the beginning is a condition of the run, and no event in it.
-    fn may_hide_outage(&self, fault: &Span) -> bool {
-        let (Some(onset), Some(started)) = (fault.onset(), self.started) else { return false };
-        fault.kind.causes_outage()
-            && onset > SimTime::ZERO
-            && onset.saturating_add(BACKLOG_MAX) < started
-            && fault.until(SimTime::MAX) > started
-    }
-
-    /// A client has settled once it has succeeded and emptied its queue. If it begins only after
-    /// the first fault, it has settled with its first write, because any host may serve a read.
-    /// That write must succeed before any outage could have delayed it. Each rule applies only if
-    /// most operations remain.
-    fn ends_of_own_start_ups(&self, faults: &[Span]) -> VecMap<NodeId, SimTime> {
-        let first_fault = faults.iter().filter_map(Span::onset).min().unwrap_or(SimTime::MAX);
-        let mut found_host = VecMap::new();
-        for timing in self.successes().filter(|timing| timing.ended < first_fault) {
-            found_host.entry(timing.client).or_insert(timing.ended);
-        }
-        let mut without_queue = VecMap::new();
-        for &Timing { client, due, sent, .. } in &self.timings {
-            let has_host = found_host.get(&client).is_some_and(|found| *found <= due);
-            if has_host && sent == due && due < first_fault {
-                without_queue.entry(client).or_insert(due);
-            }
-        }
-        // Before the first success of any client, the system itself may be the obstacle.
-        let first_success = self.first_success().unwrap_or(SimTime::MAX);
-        let early = self.timings.iter().filter(|timing| timing.due < first_success);
-        let early: BTreeSet<NodeId> = early.map(|timing| timing.client).collect();
-        let outages = faults.iter().filter(|fault| fault.kind.causes_outage());
-        let first_outage = outages.filter_map(Span::onset).min().unwrap_or(SimTime::MAX);
-        let mut writers = BTreeSet::new();
-        for &Timing { client, due, ended, ending, is_read, .. } in &self.timings {
-            let is_first_write = !is_read && !client.is_operator() && writers.insert(client);
-            let is_undisturbed = ending == OperationEnd::Succeeded && ended < first_outage;
-            if is_first_write && is_undisturbed && !early.contains(&client) {
-                found_host.entry(client).or_insert(due.saturating_add(Duration::from_nanos(1)));
-            }
-        }
-        let mut caught_up = found_host.clone();
-        caught_up.extend(without_queue);
-
-        let leaves_most = |ends: &VecMap<NodeId, SimTime>| {
-            let is_left_out = |timing: &&Timing| Some(&timing.due) < ends.get(&timing.client);
-            2 * self.timings.iter().filter(is_left_out).count() <= self.timings.len()
-        };
-        [caught_up, found_host].into_iter().find(leaves_most).unwrap_or_default()
     }
 
     fn add_unsent(&mut self, world: &World) {
@@ -204,6 +136,13 @@ impl Demand {
     /// The operations that are due in the part's period, and the requests that are sent in it.
     pub(crate) fn part(&self, part: &MeasurePart) -> Demand {
         let mut own = self.clone();
+        own.timings.retain(|timing| part.includes(timing.client, part.from));
+        own.outages = Outages::of(own.timings.iter());
+        let at = |time: Nanos| SimTime::ZERO.saturating_add(time.duration());
+        own.period = at(part.from)..part.until.map_or(SimTime::MAX, at);
+        let overlaps = |timing: &&Timing| (timing.due..timing.ended).contains(&at(part.from));
+        let earlier = own.timings.iter().filter(|timing| timing.due < at(part.from));
+        own.overlapping = earlier.filter(overlaps).copied().collect();
         own.timings.retain(|timing| part.includes(timing.client, Nanos(timing.due.nanos())));
         own.requests.retain(|timing| part.includes(timing.client, Nanos(timing.sent.nanos())));
         own
@@ -224,13 +163,9 @@ impl Demand {
         self.timings.iter().filter(|timing| timing.ending == OperationEnd::Succeeded)
     }
 
-    fn first_success(&self) -> Option<SimTime> {
-        self.successes().map(|timing| timing.ended).min()
-    }
-
     /// The end of the start-up, if the run has work after it.
     pub(super) fn started(&self) -> Option<SimTime> {
-        self.started
+        self.start_up.end
     }
 
     /// The latencies of all operations, including those of the start-up.
@@ -241,7 +176,7 @@ impl Demand {
     /// The operations of this class that were due after the start-up.
     fn after_start_up(&self, class: OperationClass) -> Vec<Timing> {
         let counts = |timing: &&Timing| {
-            let start = self.started.max(self.settled.get(&timing.client).copied());
+            let start = self.start_up.end_for(timing.client);
             Some(timing.due) >= start && class.include(timing)
         };
         self.timings.iter().filter(counts).copied().collect()
@@ -284,8 +219,9 @@ impl Demand {
 
     /// Whether the measure would show an outage that the start-up may hide.
     pub(super) fn may_miss_outage(&self, measure: ClientMeasure) -> bool {
-        self.has_unclear_start
-            && matches!(measure, ClientMeasure::LongestSilence | ClientMeasure::Latency(_, 990..))
+        use ClientMeasure::{Latency, LongestSilence, Throughput};
+        self.start_up.is_ambiguous
+            && matches!(measure, LongestSilence | Throughput | Latency(_, 990..))
     }
 
     /// The value of a measure, or the reason why it has none. If no operation has succeeded, a
@@ -335,10 +271,9 @@ impl Demand {
     fn throughput(&self) -> Option<f64> {
         let first_due = self.timings.iter().map(|timing| timing.due).min()?;
         let last_end = self.timings.iter().map(|timing| timing.ended).max()?;
-        let from = self.started.unwrap_or(first_due);
+        let from = self.start_up.end.unwrap_or(first_due);
         let until = self.workloads_until.unwrap_or(last_end);
-        let outages = Outages::of(self.successes());
-        let is_in_time = |timing: &Timing| timing.ended <= until || !outages.has_held(timing);
+        let is_in_time = |timing: &Timing| timing.ended <= until || !self.outages.has_held(timing);
         let successes = self.successes().filter(|timing| timing.sent >= from && is_in_time(timing));
         let successes = successes.count();
         // The backlog of the start-up must not lift the throughput above the rate.
@@ -358,28 +293,31 @@ impl Demand {
     /// usually have succeeded in it.
     fn availability(&self) -> Option<f64> {
         let usual_times = self.usual_times();
-        let outages = Outages::of(self.successes());
         let (mut served, mut missed) = (0.0, 0.0);
-        for timing in &self.timings {
+        for timing in self.overlapping.iter().chain(&self.timings) {
             let client = self.clients.get(timing.client.index());
             let client = client.filter(|_| !timing.client.is_operator());
-            let waited = timing.ended - timing.due;
             let backlog_max = client.map_or(BACKLOG_MAX, |client| client.backlog_max);
-            if timing.ending == OperationEnd::Pending && waited <= backlog_max {
+            if timing.ending == OperationEnd::Pending && timing.ended - timing.due <= backlog_max {
                 continue;
             }
             let has_no_rate = client.is_some_and(|client| !client.has_rate);
             let usual = usual_times(timing.client).filter(|time| has_no_rate && !time.is_zero());
-            let operations_in =
-                |time: Duration| usual.map_or(0.0, |usual| time.div_duration_f64(usual));
-            let is_late = self.is_overdue(timing) || (!has_no_rate && outages.has_held(timing));
-            if timing.ending == OperationEnd::Succeeded && !is_late {
-                served += 1.0;
+            // Lost time counts in the period in which it has passed.
+            let operations_lost_since = |start: SimTime| {
+                let end = timing.ended.min(self.period.end);
+                let lost = end - start.max(self.period.start).min(end);
+                usual.map_or(0.0, |usual| lost.div_duration_f64(usual))
+            };
+            let own_weight = if self.period.contains(&timing.due) { 1.0 } else { 0.0 };
+            let is_held = !has_no_rate && self.outages.has_held(timing);
+            if timing.ending == OperationEnd::Succeeded && !self.is_overdue(timing) && !is_held {
+                served += own_weight;
                 // With a rate, this many would have become overdue behind it.
-                missed +=
-                    operations_in(waited.saturating_sub(backlog_max + usual.unwrap_or_default()));
+                let patience = backlog_max + usual.unwrap_or_default();
+                missed += operations_lost_since(timing.due.saturating_add(patience));
             } else {
-                missed += operations_in(waited).max(1.0);
+                missed += operations_lost_since(timing.due).max(own_weight);
             }
         }
         (served + missed > 0.0).then(|| served / (served + missed))
@@ -433,7 +371,7 @@ impl Demand {
             wanted_since = wanted_since.min(timing.due).min(silence_end);
         }
         // Only the time before the first success remains.
-        let wanted_since = wanted_since.max(self.started.unwrap_or(SimTime::ZERO));
+        let wanted_since = wanted_since.max(self.start_up.end.unwrap_or(SimTime::ZERO));
         Some(longest.max(silence_end - wanted_since.min(silence_end)))
     }
 
@@ -478,7 +416,8 @@ impl Demand {
     /// Describes a start-up that is long enough to lower the availability.
     pub(super) fn describe_slow_start(&self) -> Option<String> {
         let first_due = self.timings.iter().map(|timing| timing.due).min()?;
-        let started = self.started.filter(|end| first_due.saturating_add(BACKLOG_MAX) < *end)?;
+        let started =
+            self.start_up.end.filter(|end| first_due.saturating_add(BACKLOG_MAX) < *end)?;
         Some(format!(
             "no operation succeeded in the first {}; that lowers `availability`, but rates and \
              latencies leave it out",

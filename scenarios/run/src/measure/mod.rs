@@ -8,6 +8,7 @@ pub(crate) mod main_measures;
 mod outages;
 pub(crate) mod received;
 pub(crate) mod standard;
+mod start_up;
 pub(crate) mod workloads;
 
 use std::time::Duration;

@@ -8,12 +8,13 @@ use std::time::Duration;
 use seedbed_sim::SimTime;
 
 use super::latency::BACKLOG_MAX;
-use crate::util::timing::Timing;
+use crate::util::timing::{OperationEnd, Timing};
 
 /// An outage lasts this many times as long as the fastest operation, and [`BACKLOG_MAX`] more.
 const FASTEST_OPERATIONS: u32 = 3;
 
 /// The long periods between two successes.
+#[derive(Clone)]
 pub(super) struct Outages {
     /// The start and the end of each, in order.
     periods: Vec<(SimTime, SimTime)>,
@@ -21,10 +22,10 @@ pub(super) struct Outages {
 }
 
 impl Outages {
-    pub(super) fn of<'a>(successes: impl Iterator<Item = &'a Timing>) -> Outages {
+    pub(super) fn of<'a>(timings: impl Iterator<Item = &'a Timing>) -> Outages {
         let mut ends = vec![SimTime::ZERO];
         let mut fastest = Duration::MAX;
-        for success in successes {
+        for success in timings.filter(|timing| timing.ending == OperationEnd::Succeeded) {
             ends.push(success.ended);
             fastest = fastest.min(success.ended - success.sent);
         }
