@@ -9,7 +9,6 @@ use seedbed_sim::codec;
 use serde::{Deserialize, Serialize};
 
 use crate::jobs::{Job, MapEmitter, Record, ReduceEmitter, SideEffects};
-use crate::message::Counters;
 use crate::pairs::{Pair, PairBuffer, for_each_key};
 
 /// A byte range of a file. One map task processes the lines that *start* in it, so every line
@@ -62,7 +61,7 @@ impl Split {
 }
 
 /// A map task's output: one partition for each reduce task.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Partitions {
     /// The encoded key/value pairs of each partition.
     Pairs(Vec<Content>),
@@ -210,7 +209,10 @@ impl<'a> Computation<'a> {
 
     /// The expected output of each reduce task and the counters, computed without splits, combiners
     /// or failures. Ignores the crashes and pauses that the functions ask for.
-    pub(crate) fn run_sequentially(self, inputs: &[(String, Content)]) -> (Vec<Content>, Counters) {
+    pub(crate) fn run_sequentially(
+        self,
+        inputs: &[(String, Content)],
+    ) -> (Vec<Content>, SideEffects) {
         let mut pairs = PairBuffer::default();
         let mut effects = SideEffects::default();
         for (file, text) in inputs {
@@ -235,7 +237,7 @@ impl<'a> Computation<'a> {
             self.job.reduce(key, values, &mut emitter);
         });
         let file = |(reduce, text)| self.output_file(text, self.blank_share(inputs, reduce));
-        ((0..).zip(outputs).map(file).collect(), effects.counters)
+        ((0..).zip(outputs).map(file).collect(), effects)
     }
 
     /// The blank bytes that one reduce task gets from these whole files.

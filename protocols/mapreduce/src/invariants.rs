@@ -4,6 +4,7 @@
 //! correct that leads to this output, however often it runs a task. Measures such as `map_runs`
 //! show wasted work.
 
+use std::any::TypeId;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -18,6 +19,7 @@ use seedbed_sim::{
 
 use crate::compute::Computation;
 use crate::jobs::JobSet;
+use crate::memo::{Memo, MemoKey};
 use crate::message::{Counters, FILES};
 use crate::node::MapReduce;
 use crate::paths::final_name;
@@ -359,6 +361,11 @@ fn files_under<F: FileSystem, J: JobSet>(
     world.project(FILES, MapReduce::files, |files| F::collect_files(files, prefix))
 }
 
+thread_local! {
+    /// No task writes to this memo, so the comparison stays independent.
+    static SEQUENTIAL_RESULTS: RefCell<Memo<Vec<Content>>> = const { Memo::new() };
+}
+
 /// Returns `None` if a command fails. A worker then makes the same call, which ends the run.
 fn expected_run<F: FileSystem, J: JobSet>(
     coordinator: &MapReduce<F, J>,
@@ -371,7 +378,10 @@ fn expected_run<F: FileSystem, J: JobSet>(
     } else {
         // The workers use `JobSet::find`. A search of its own shows a mistake there.
         let job = J::jobs().into_iter().find(|own| own.name() == spec.run)?;
-        Computation::new(&*job, spec).run_sequentially(inputs)
+        let key = MemoKey::new(TypeId::of::<J>(), spec, &inputs);
+        let compute = || Ok(Computation::new(&*job, spec).run_sequentially(inputs));
+        let (contents, effects) = Memo::recall(&SEQUENTIAL_RESULTS, key, compute).ok()?;
+        (contents, effects.counters)
     };
     let file = |(reduce, content)| ExpectedFile { reduce, name: final_name(spec, reduce), content };
     Some(ExpectedRun {

@@ -86,6 +86,7 @@ mod generated;
 mod invariants;
 pub mod jobs;
 mod measures;
+mod memo;
 mod message;
 mod node;
 mod pairs;

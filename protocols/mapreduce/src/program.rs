@@ -1,15 +1,24 @@
 //! The code that the tasks of a job run: functions in Rust, or the user's commands.
 
+use std::any::TypeId;
+use std::cell::RefCell;
+
 use seedbed_common::Content;
 use seedbed_services::jobs::JobSpec;
 
 use crate::compute::{Computation, Partitions, Split, TaskError};
 use crate::jobs::{Job, JobSet, SideEffects};
+use crate::memo::{Memo, MemoKey};
 use crate::params::MapReduceParams;
 use crate::streaming::{STREAMING, StreamingJob};
 
+thread_local! {
+    static MAP_RESULTS: RefCell<Memo<Partitions>> = const { Memo::new() };
+    static REDUCE_RESULTS: RefCell<Memo<Content>> = const { Memo::new() };
+}
+
 pub(crate) enum Program<'a> {
-    Functions(Box<dyn Job>, &'a JobSpec),
+    Functions { job: Box<dyn Job>, spec: &'a JobSpec, job_set: TypeId },
     Commands(StreamingJob<'a>),
 }
 
@@ -22,7 +31,7 @@ impl<'a> Program<'a> {
         if spec.run == STREAMING {
             return Some(Program::Commands(StreamingJob::new(spec, params)));
         }
-        Some(Program::Functions(J::find(&spec.run)?, spec))
+        Some(Program::Functions { job: J::find(&spec.run)?, spec, job_set: TypeId::of::<J>() })
     }
 
     pub(crate) fn map(
@@ -33,8 +42,11 @@ impl<'a> Program<'a> {
         seed: u64,
     ) -> Result<(Partitions, SideEffects), TaskError> {
         match self {
-            Program::Functions(job, spec) => {
-                Computation::new(&**job, spec).map(split, text, skipped_lines, seed)
+            Program::Functions { job, spec, job_set } => {
+                let key = MemoKey::new(*job_set, spec, &(split, text, skipped_lines));
+                Memo::recall(&MAP_RESULTS, key, || {
+                    Computation::new(&**job, spec).map(split, text, skipped_lines, seed)
+                })
             }
             Program::Commands(job) => Ok((job.map(split, text)?, SideEffects::default())),
         }
@@ -46,8 +58,11 @@ impl<'a> Program<'a> {
         seed: u64,
     ) -> Result<(Content, SideEffects), TaskError> {
         match self {
-            Program::Functions(job, spec) => {
-                Computation::new(&**job, spec).reduce(partitions, seed)
+            Program::Functions { job, spec, job_set } => {
+                let key = MemoKey::new(*job_set, spec, &partitions);
+                Memo::recall(&REDUCE_RESULTS, key, || {
+                    Computation::new(&**job, spec).reduce(partitions, seed)
+                })
             }
             Program::Commands(job) => Ok((job.reduce(partitions)?, SideEffects::default())),
         }

@@ -173,7 +173,7 @@ pub struct Record<'a> {
 }
 
 /// The side effects of a task's map or reduce calls.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SideEffects {
     pub(crate) counters: Counters,
     /// The total time requested with `pause`.
@@ -186,11 +186,17 @@ pub(crate) struct SideEffects {
     pub(crate) has_crashed: bool,
     /// The random state, seeded differently for each attempt.
     random_state: u64,
+    has_drawn: bool,
 }
 
 impl SideEffects {
     pub(crate) fn with_seed(seed: u64) -> SideEffects {
         SideEffects { random_state: seed, ..SideEffects::default() }
+    }
+
+    /// The effects that any seed would give. `None` if a function has drawn a random number.
+    pub(crate) fn without_seed(&self) -> Option<SideEffects> {
+        (!self.has_drawn).then(|| SideEffects { random_state: 0, ..self.clone() })
     }
 
     /// As in Hadoop, a task makes progress when it reads a record, emits one, or counts something.
@@ -227,6 +233,7 @@ macro_rules! shared_emitter_methods {
             /// A random number below `bound` that varies between attempts. Use it only to simulate
             /// failures and delays: the output must not depend on it.
             pub fn random(&mut self, bound: u64) -> u64 {
+                self.effects.has_drawn = true;
                 self.effects.random_state = mix(self.effects.random_state, 1);
                 self.effects.random_state % bound.max(1)
             }
