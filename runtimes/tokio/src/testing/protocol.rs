@@ -111,7 +111,10 @@ impl Program for TestProgram {
 
     fn runtime(params: &TestParams) -> Builder {
         // This is the first code of each boot. tokio reads the clock, and starts threads, next.
-        with_state(|state| state.kept_switches.clone_from(&params.kept_switches));
+        with_state(|state| {
+            state.kept_switches.clone_from(&params.kept_switches);
+            state.has_workers = params.worker_threads.is_some();
+        });
         if params.stall_max == Some(Nanos::ZERO) {
             node::use_exact_clocks();
         }

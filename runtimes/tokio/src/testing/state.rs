@@ -77,6 +77,8 @@ pub(crate) struct TestState {
     /// Indexed like the kernel's hosts. It has only the hosts that the test has named.
     pub(crate) hosts: Vec<NamedHost>,
     pub(super) hosts_max: usize,
+    /// Whether the runtime of each host has worker threads.
+    pub(crate) has_workers: bool,
     /// The numbers of the random faults that shrinking has left. `None` means all.
     pub(super) kept_faults: Option<Vec<u32>>,
     /// The same for the groups of thread switches.

@@ -85,10 +85,18 @@ fn command_for(test: &str) -> Command {
 }
 
 #[test]
-fn a_passing_test_warns_of_an_outside_name_and_of_inlining() {
+fn a_passing_test_warns_of_an_outside_name() {
     let output = command_for("only_simulated_hosts_have_names").output().unwrap();
     let text = String::from_utf8(output.stderr).unwrap();
     assert!(text.contains("the lookup of `collector.example.com` has failed"), "{text}");
+    // The lookup has started a thread, but the test has no workers.
+    assert!(!text.contains("are inlined in"), "{text}");
+}
+
+#[test]
+fn a_test_with_workers_warns_of_inlining() {
+    let output = command_for("each_boot_loads_its_own_instance_of_a_library").output().unwrap();
+    let text = String::from_utf8(output.stderr).unwrap();
     assert!(text.contains("are inlined in") || cfg!(is_unoptimised), "{text}");
 }
 

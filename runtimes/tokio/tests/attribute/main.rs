@@ -4,6 +4,8 @@
 
 mod assertions;
 mod disks;
+#[cfg(has_runtime)]
+mod fresh_start;
 mod hosts;
 #[cfg(has_runtime)]
 mod inspection;

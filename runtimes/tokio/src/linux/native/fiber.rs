@@ -1,81 +1,24 @@
 //! Hosted threads that take turns on the simulator's thread.
 //!
-//! A *fiber* is a coroutine with its own thread-locals. Only the C library can create those, so
-//! each fiber has a *donor*: a real thread that sleeps for its whole life. To resume a fiber, the
-//! simulator switches to the fiber's stack and to the donor's thread pointer. That needs no system
-//! call.
-//!
-//! One mapping holds both stacks. From the top: the donor's thread-locals, the donor's stack, the
-//! fiber's stack, and a guard. The C library therefore reports correct bounds to hosted code.
+//! A *fiber* is a coroutine with its own thread-locals, which are those of its [`Donor`]. To resume
+//! a fiber, the simulator switches to the fiber's stack and to the donor's thread pointer. That
+//! needs no system call.
 
 use std::cell::Cell;
-use std::ffi::c_void;
 use std::mem::ManuallyDrop;
 use std::ops::Range;
-
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use corosensei::stack::{Stack, StackPointer};
 use corosensei::{Coroutine, CoroutineResult, Yielder};
 
 use super::cpu::{set_thread_pointer, thread_pointer};
-use super::memory::map_anonymous;
+use super::donors::{Donor, GUARD_BYTES};
 use super::statics::Statics;
-use super::unfiltered::{self, Phase};
-
-/// Stacks follow each other from this address, so that they lie at the same place in every run.
-const STACKS_ADDRESS: usize = 0x2000_0000_0000;
-const GUARD_BYTES: usize = 64 << 10;
-const DONOR_BYTES: usize = 1 << 20;
-
-// The phases of a donor.
-const STARTING: u32 = 0;
-const SLEEPING: u32 = 1;
-const RELEASED: u32 = 2;
-const FAILED: u32 = 3;
-
-#[unsafe(link_section = "seedbed_run")]
-static NEXT_STACK: AtomicUsize = AtomicUsize::new(STACKS_ADDRESS);
 
 thread_local! {
     static YIELDER: Cell<*const Yielder<(), ()>> = const { Cell::new(std::ptr::null()) };
     static SIMULATOR_POINTER: Cell<usize> = const { Cell::new(0) };
     static GUARD_START: Cell<usize> = const { Cell::new(0) };
-}
-
-struct Donor {
-    mapping: Range<usize>,
-    phase: Phase,
-    handle: AtomicUsize,
-    thread_pointer: AtomicUsize,
-}
-
-fn start_donor(donor: &'static Donor) {
-    extern "C" fn sleep(donor: *mut c_void) -> *mut c_void {
-        // SAFETY: `start_donor` has passed a `&'static Donor`.
-        let donor = unsafe { &*donor.cast::<Donor>() };
-        // An allocator prepares for each new thread. That must not count as hosted code.
-        drop(std::hint::black_box(Box::new(0_u8)));
-        // SAFETY: The call has no preconditions.
-        donor.handle.store(unsafe { libc::pthread_self() } as usize, Ordering::SeqCst);
-        donor.thread_pointer.store(thread_pointer(), Ordering::SeqCst);
-        donor.phase.enter(SLEEPING);
-        donor.phase.wait_while(SLEEPING);
-        std::ptr::null_mut()
-    }
-
-    let bottom = donor.mapping.start + GUARD_BYTES;
-    // SAFETY: The stack is mapped until the donor has been joined.
-    let error = unsafe {
-        let (mut attributes, mut handle) = (std::mem::zeroed(), 0);
-        libc::mprotect(donor.mapping.start as _, GUARD_BYTES, libc::PROT_NONE);
-        libc::pthread_attr_init(&mut attributes);
-        libc::pthread_attr_setstack(&mut attributes, bottom as _, donor.mapping.end - bottom);
-        libc::pthread_create(&mut handle, &attributes, sleep, std::ptr::from_ref(donor) as _)
-    };
-    if error != 0 {
-        donor.phase.enter(FAILED);
-    }
 }
 
 /// The lower part of a donor's mapping.
@@ -109,25 +52,12 @@ impl Fiber {
         stack_bytes: usize,
         body: impl FnOnce() + 'static,
     ) -> Option<Fiber> {
-        let len = GUARD_BYTES + stack_bytes.next_multiple_of(GUARD_BYTES) + DONOR_BYTES;
-        let address = NEXT_STACK.fetch_add(len, Ordering::Relaxed);
-        let start = map_anonymous(address, len, libc::MAP_STACK)?;
-        let donor: &Donor = Box::leak(Box::new(Donor {
-            mapping: start..start + len,
-            phase: Phase::new(STARTING),
-            handle: AtomicUsize::new(0),
-            thread_pointer: AtomicUsize::new(0),
-        }));
-        unfiltered::submit(Box::leak(Box::new(|| start_donor(donor))));
-        if donor.phase.wait_while(STARTING) == FAILED {
-            return None;
-        }
-
-        let stack = FiberStack(start..start + len - DONOR_BYTES);
+        let donor = Donor::take(stack_bytes)?;
+        let (start, stack) = (donor.fiber_stack().start, FiberStack(donor.fiber_stack()));
         let coroutine = Coroutine::with_stack(stack, move |yielder, ()| {
             let simulator = thread_pointer();
             // SAFETY: The donor sleeps until `free`. This function uses no thread-local itself.
-            unsafe { set_thread_pointer(donor.thread_pointer.load(Ordering::Relaxed)) };
+            unsafe { set_thread_pointer(donor.thread_pointer()) };
             run_body(yielder, simulator, start, || statics.with_thread(body));
             // SAFETY: This is the pointer of the running thread.
             unsafe { set_thread_pointer(simulator) };
@@ -137,7 +67,7 @@ impl Fiber {
 
     /// The value of `pthread_self` in the fiber.
     pub(crate) fn handle(&self) -> usize {
-        self.donor.handle.load(Ordering::Relaxed)
+        self.donor.handle()
     }
 
     /// Runs the fiber until it suspends. Returns true if its body has ended instead.
@@ -152,15 +82,11 @@ impl Fiber {
         )
     }
 
-    /// Ends the donor and frees the stack of a fiber whose body has ended.
+    /// Frees the donor and the stack of a fiber whose body has ended.
     pub(crate) fn free(self) {
         assert!(self.coroutine.done(), "the fiber still needs its stack");
-        self.donor.phase.enter(RELEASED);
-        // SAFETY: After the join, neither the fiber nor the donor uses the mapping.
-        unsafe {
-            libc::pthread_join(self.handle() as libc::pthread_t, std::ptr::null_mut());
-            libc::munmap(self.donor.mapping.start as _, self.donor.mapping.len());
-        }
+        // SAFETY: The fiber has ended.
+        unsafe { self.donor.release() };
     }
 }
 

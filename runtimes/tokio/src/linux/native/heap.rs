@@ -2,7 +2,11 @@
 //!
 //! Hashers such as `ahash` and `foldhash` take their seeds from addresses. On the simulator's heap,
 //! those would depend on whether the run is traced. So `malloc` serves hosted code from a heap that
-//! only hosted code allocates on. Any code may free a block of either heap.
+//! only hosted code allocates on. Any code may free a block of any heap.
+//!
+//! While the process can be [rewound](super::rewind), the simulator has a heap of the run too, and
+//! the C library's heap is *frozen*: it frees nothing, and serves no new block. After that, the two
+//! swap their roles, because only the C library's heap is safe for several real threads.
 
 use std::cell::{Cell, UnsafeCell};
 use std::ffi::{c_int, c_void};
@@ -12,14 +16,17 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use dlmalloc::{Allocator, Dlmalloc};
 
-use super::memory::{map_anonymous, move_to_file};
+use super::memory::{clear, map_anonymous, move_to_file};
 use super::overrides::original;
-use super::{Mode, startup_heap};
+use super::{Mode, rewind, startup_heap};
 
 const HEAP_ADDRESS: usize = 0x1000_0000_0000;
 const HEAP_BYTES: usize = 16 << 30;
-/// The rest is for the formatting of log lines.
 const PROGRAM_BYTES: usize = 15 << 30;
+/// The heap for the formatting of log lines follows that of the program. The simulator's comes last.
+const SIMULATOR_START: usize = HEAP_BYTES - (64 << 20);
+/// A rewind leaves this much of each heap in memory.
+const KEPT_BYTES: usize = 4 << 20;
 /// A multiple of the page size of every supported machine.
 const PAGE_BYTES: usize = 64 << 10;
 
@@ -65,11 +72,10 @@ unsafe impl Allocator for Reservation {
 
 struct Heap {
     start: usize,
-    /// The end of the memory that `for_program` has used.
-    program_end: &'static AtomicUsize,
     released_end: Cell<usize>,
     for_program: UnsafeCell<Dlmalloc<Reservation>>,
     for_logs: UnsafeCell<Dlmalloc<Reservation>>,
+    for_simulator: UnsafeCell<Dlmalloc<Reservation>>,
 }
 
 // SAFETY: In the process of a run, only one thread at a time executes code that can allocate.
@@ -78,6 +84,11 @@ unsafe impl Sync for Heap {}
 /// Set only in the process of a run.
 #[unsafe(link_section = "seedbed_run")]
 static HEAP: OnceLock<Heap> = OnceLock::new();
+/// The offsets of the three heaps.
+const OFFSETS: [usize; 3] = [0, PROGRAM_BYTES, SIMULATOR_START];
+/// The end of the memory that each of them has used.
+#[unsafe(link_section = "seedbed_run")]
+static USED_ENDS: [AtomicUsize; 3] = [const { AtomicUsize::new(0) }; 3];
 
 thread_local! {
     static IS_LOGGING: Cell<bool> = const { Cell::new(false) };
@@ -107,47 +118,95 @@ pub(crate) fn is_logging() -> bool {
 pub(crate) fn release_after_crash() {
     const WORTHWHILE_BYTES: usize = 32 << 20;
     let heap = HEAP.get().expect("the run has a heap");
-    let new = heap.released_end.get()..heap.program_end.load(Relaxed);
+    let new = heap.released_end.get()..USED_ENDS[0].load(Relaxed);
     if new.len() >= WORTHWHILE_BYTES {
         heap.released_end.set(new.end);
+        rewind::rule_out();
         // SAFETY: No hosted thread runs during a boot. After an error, the pages stay in memory.
         let _ = unsafe { move_to_file(new) };
     }
 }
 
-pub(super) fn install() -> Result<(), String> {
-    let start = map_anonymous(HEAP_ADDRESS, HEAP_BYTES, 0)
-        .ok_or("cannot reserve 16 GiB of address space: check `ulimit -v`")?;
-    let [program_end, logs_end] =
-        &*Box::leak(Box::new([start, start + PROGRAM_BYTES].map(AtomicUsize::new)));
-    let allocator = |next, until: usize| {
-        let reservation = Reservation { next, end: start + until };
-        UnsafeCell::new(Dlmalloc::new_with_allocator(reservation))
+/// Returns the address for [`open`].
+pub(super) fn reserve() -> Result<usize, String> {
+    let start = map_anonymous(HEAP_ADDRESS, HEAP_BYTES, 0);
+    Ok(start.ok_or("cannot reserve 16 GiB of address space: check `ulimit -v`")?)
+}
+
+/// Begins to serve the blocks of a run. This allocates nothing.
+pub(super) fn open(start: usize) {
+    let allocator = |index: usize| {
+        USED_ENDS[index].store(start + OFFSETS[index], Relaxed);
+        let end = start + OFFSETS.get(index + 1).unwrap_or(&HEAP_BYTES);
+        UnsafeCell::new(Dlmalloc::new_with_allocator(Reservation { next: &USED_ENDS[index], end }))
     };
-    HEAP.get_or_init(|| Heap {
-        start,
-        program_end,
-        released_end: Cell::new(start),
-        for_program: allocator(program_end, PROGRAM_BYTES),
-        for_logs: allocator(logs_end, HEAP_BYTES),
-    });
-    Ok(())
+    let [for_program, for_logs, for_simulator] = std::array::from_fn(allocator);
+    let released_end = Cell::new(start);
+    HEAP.get_or_init(|| Heap { start, released_end, for_program, for_logs, for_simulator });
 }
 
-/// The allocator for a new block, unless that is the C library's.
-fn allocator_of_caller() -> Option<*mut Dlmalloc<Reservation>> {
-    let heap = HEAP.get().filter(|_| Mode::current() == Mode::Hosted)?;
-    Some(if IS_LOGGING.get() { heap.for_logs.get() } else { heap.for_program.get() })
-}
-
-/// The allocator of an existing block, unless that is the C library's.
-fn allocator_of(block: *mut c_void) -> Option<*mut Dlmalloc<Reservation>> {
-    let heap = HEAP.get()?;
-    match (block as usize).wrapping_sub(heap.start) {
-        ..PROGRAM_BYTES => Some(heap.for_program.get()),
-        PROGRAM_BYTES..HEAP_BYTES => Some(heap.for_logs.get()),
-        _ => None,
+/// Sets all memory that the run has used to zero.
+///
+/// # Safety
+/// No code may use any block again.
+pub(super) unsafe fn clear_all() {
+    let heap = HEAP.get().expect("the run has a heap");
+    for (offset, end) in OFFSETS.iter().zip(&USED_ENDS) {
+        let (start, end) = (heap.start + offset, end.load(Relaxed));
+        // SAFETY: See above.
+        unsafe { clear(start..end, start..end.min(start + KEPT_BYTES)) };
     }
+}
+
+/// Takes a new block from the heap of the caller. `None` if that is the C library's.
+#[inline(always)]
+fn allocate(take: impl FnOnce(&mut Dlmalloc<Reservation>) -> *mut u8) -> Option<*mut c_void> {
+    let heap = HEAP.get()?;
+    // SAFETY: No other reference to the allocator exists; see `Heap`.
+    let take_from = |allocator: &UnsafeCell<_>| take(unsafe { &mut *allocator.get() }).cast();
+    if Mode::current() == Mode::Hosted {
+        return Some(take_from(if IS_LOGGING.get() { &heap.for_logs } else { &heap.for_program }));
+    }
+    if !rewind::is_possible() {
+        return None;
+    }
+    let block = take_from(&heap.for_simulator);
+    // A run that needs so much memory gains nothing from a rewind.
+    if block.is_null() {
+        rewind::rule_out();
+        return None;
+    }
+    Some(block)
+}
+
+/// The heap of an existing block.
+enum BlockOwner {
+    Hosted(*mut Dlmalloc<Reservation>),
+    Simulator(*mut Dlmalloc<Reservation>),
+    Library,
+    /// The block is never freed.
+    Frozen,
+}
+
+/// # Safety
+/// The pointer must be null, or a block of any heap.
+#[inline(always)]
+unsafe fn owner_of(block: *mut c_void) -> BlockOwner {
+    if let Some(heap) = HEAP.get() {
+        match (block as usize).wrapping_sub(heap.start) {
+            ..PROGRAM_BYTES => return BlockOwner::Hosted(heap.for_program.get()),
+            PROGRAM_BYTES..SIMULATOR_START => return BlockOwner::Hosted(heap.for_logs.get()),
+            SIMULATOR_START..HEAP_BYTES if rewind::is_possible() => {
+                return BlockOwner::Simulator(heap.for_simulator.get());
+            }
+            SIMULATOR_START..HEAP_BYTES => return BlockOwner::Frozen,
+            _ => {}
+        }
+    }
+    // SAFETY: See above.
+    let is_frozen =
+        rewind::is_possible() || unsafe { startup_heap::size_of_block(block) }.is_some();
+    if is_frozen { BlockOwner::Frozen } else { BlockOwner::Library }
 }
 
 unsafe extern "C" {
@@ -160,12 +219,11 @@ unsafe extern "C" {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
-    // SAFETY: No other reference to the allocator exists; see `Heap`.
+    // SAFETY: The calls have no preconditions.
     unsafe {
-        match allocator_of_caller() {
-            Some(allocator) => (*allocator).c_malloc(size).cast(),
-            None => startup_heap::allocate(1, size).unwrap_or_else(|| __libc_malloc(size)),
-        }
+        allocate(|heap| heap.c_malloc(size))
+            .or_else(|| startup_heap::allocate(1, size))
+            .unwrap_or_else(|| __libc_malloc(size))
     }
 }
 
@@ -173,23 +231,19 @@ unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
 unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
     // SAFETY: As for `malloc`.
     unsafe {
-        match allocator_of_caller() {
-            Some(allocator) => (*allocator).calloc(count.saturating_mul(size), 1).cast(),
-            None => startup_heap::allocate(1, count.saturating_mul(size))
-                .unwrap_or_else(|| __libc_calloc(count, size)),
-        }
+        allocate(|heap| heap.calloc(count.saturating_mul(size), 1))
+            .or_else(|| startup_heap::allocate(1, count.saturating_mul(size)))
+            .unwrap_or_else(|| __libc_calloc(count, size))
     }
 }
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn memalign(alignment: usize, size: usize) -> *mut c_void {
-    // SAFETY: As for `malloc`.
+    // SAFETY: The caller has provided a valid alignment.
     unsafe {
-        match allocator_of_caller() {
-            Some(allocator) => (*allocator).c_memalign(alignment, size).cast(),
-            None => startup_heap::allocate(alignment, size)
-                .unwrap_or_else(|| __libc_memalign(alignment, size)),
-        }
+        allocate(|heap| heap.c_memalign(alignment, size))
+            .or_else(|| startup_heap::allocate(alignment, size))
+            .unwrap_or_else(|| __libc_memalign(alignment, size))
     }
 }
 
@@ -212,20 +266,26 @@ unsafe extern "C" fn posix_memalign(out: *mut *mut c_void, alignment: usize, siz
 unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void {
     // SAFETY: The block goes back to the allocator that it came from.
     unsafe {
-        match allocator_of(block) {
-            Some(allocator) => (*allocator).c_realloc(block.cast(), size).cast(),
-            None if block.is_null() => malloc(size),
-            None => {
-                let Some(old_size) = startup_heap::size_of_block(block) else {
-                    return __libc_realloc(block, size);
-                };
-                let moved = malloc(size);
-                if !moved.is_null() {
-                    moved.copy_from(block, size.min(old_size));
+        match owner_of(block) {
+            _ if block.is_null() => return malloc(size),
+            BlockOwner::Hosted(heap) => return (*heap).c_realloc(block.cast(), size).cast(),
+            BlockOwner::Library => return __libc_realloc(block, size),
+            BlockOwner::Simulator(heap) => {
+                let resized = (*heap).c_realloc(block.cast(), size);
+                if !resized.is_null() || size == 0 {
+                    return resized.cast();
                 }
-                moved
             }
+            BlockOwner::Frozen => {}
         }
+        // Hosted code may resize a block of the simulator, which must not move to the hosted heap.
+        let is_of_hosts = startup_heap::size_of_block(block).is_some();
+        let mode = if is_of_hosts { Mode::current() } else { Mode::Simulator };
+        let moved = mode.during(|| malloc(size));
+        if !moved.is_null() {
+            moved.copy_from(block, size.min(Mode::Simulator.during(|| malloc_usable_size(block))));
+        }
+        moved
     }
 }
 
@@ -233,10 +293,10 @@ unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void {
 unsafe extern "C" fn free(block: *mut c_void) {
     // SAFETY: As for `realloc`.
     unsafe {
-        match allocator_of(block) {
-            Some(allocator) => (*allocator).c_free(block.cast()),
-            None if startup_heap::size_of_block(block).is_some() => {}
-            None => __libc_free(block),
+        match owner_of(block) {
+            BlockOwner::Hosted(heap) | BlockOwner::Simulator(heap) => (*heap).c_free(block.cast()),
+            BlockOwner::Library => __libc_free(block),
+            BlockOwner::Frozen => {}
         }
     }
 }
@@ -248,7 +308,7 @@ unsafe extern "C" fn malloc_usable_size(block: *mut c_void) -> usize {
     if let Some(size) = unsafe { startup_heap::size_of_block(block) } {
         return size;
     }
-    if allocator_of(block).is_none() {
+    if HEAP.get().is_none_or(|heap| (block as usize).wrapping_sub(heap.start) >= HEAP_BYTES) {
         // SAFETY: The type is that of the C library's function, and the block is the library's.
         return unsafe { original!(malloc_usable_size: fn(*mut c_void) -> usize)(block) };
     }

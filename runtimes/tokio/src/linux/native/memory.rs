@@ -172,6 +172,23 @@ pub(super) fn map_anonymous(address: usize, len: usize, flags: i32) -> Option<us
     (start != libc::MAP_FAILED).then_some(start as usize)
 }
 
+/// Sets anonymous pages to zero. Those in `kept` stay in memory, which saves their page faults.
+///
+/// # Safety
+/// The pages must be mapped, and no code may need their content.
+pub(super) unsafe fn clear(pages: Range<usize>, kept: Range<usize>) {
+    // SAFETY: See above. A range that the kernel refuses to discard is overwritten instead.
+    unsafe {
+        (kept.start as *mut u8).write_bytes(0, kept.len());
+        for rest in [pages.start..kept.start, kept.end..pages.end] {
+            let discard = || libc::madvise(rest.start as _, rest.len(), libc::MADV_DONTNEED) == 0;
+            if !rest.is_empty() && !discard() {
+                (rest.start as *mut u8).write_bytes(0, rest.len());
+            }
+        }
+    }
+}
+
 /// Executes an `mmap` with these arguments, but for a real file in memory.
 pub(crate) fn map_mirror(arguments: [Word; 6], mirror: &File, offset: u64) -> CallResult {
     let [address, len, protection, flags, ..] = arguments;

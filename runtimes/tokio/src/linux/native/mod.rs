@@ -3,7 +3,9 @@
 //! | module | provides |
 //! |---|---|
 //! | `zygote` | a fresh process for each run |
+//! | `rewind` | the return of a used process to its fresh state |
 //! | `fiber` | hosted threads that take turns on the simulator's thread |
+//! | `donors` | the real threads whose thread-locals they use |
 //! | `traps` | the seccomp filter, and the signal handlers that catch system calls and faults |
 //! | `overrides` | the functions that replace those of the C library |
 //! | `signals` | the signal handlers of hosted code |
@@ -30,6 +32,7 @@ mod coverage;
 mod cpu;
 #[cfg(target_arch = "x86_64")]
 mod cycle_counter;
+mod donors;
 mod environment;
 pub(super) mod executable;
 pub(super) mod fiber;
@@ -40,6 +43,7 @@ pub(super) mod memory;
 pub(super) mod overrides;
 pub(super) mod probe;
 mod redirects;
+mod rewind;
 pub(super) mod signals;
 mod startup_heap;
 pub(super) mod statics;

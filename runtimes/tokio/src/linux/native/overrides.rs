@@ -16,10 +16,10 @@ use seedbed_linux::stalls::StallPoint;
 
 use super::memory::Word;
 use super::traps::real_system_call;
-use super::{Mode, hooks, statics};
+use super::{Mode, statics};
 use crate::linux::ending::Ending;
 use crate::linux::thread::{STACK_BYTES, Thread};
-use crate::linux::{calls, panics};
+use crate::linux::{calls, panics, switching};
 
 /// The C library's function that has this name. The caller asserts that it has this type.
 macro_rules! original {
@@ -53,10 +53,10 @@ unsafe extern "C" fn syscall(
     f: usize,
 ) -> isize {
     // SAFETY: The caller guarantees that the arguments are valid for the call.
-    unsafe { make_call(number, [a, b, c, d, e, f]) }
+    unsafe { make_any_call(number, [a, b, c, d, e, f]) }
 }
 
-/// Each of the [`system_calls`] gets its own copy of this function and of [`calls::simulate`]. The
+/// The most frequent calls each get their own copy of this function and of [`calls::simulate`]. The
 /// number is then a constant, and the compiler removes the search for its handler.
 ///
 /// # Safety
@@ -85,23 +85,34 @@ unsafe fn make_call(number: i64, [a, b, c, d, e, f]: [usize; 6]) -> isize {
     -1
 }
 
+/// The copy of [`make_call`] for the less frequent functions.
+///
+/// # Safety
+/// As for [`make_call`].
+#[inline(never)]
+unsafe fn make_any_call(number: i64, arguments: [usize; 6]) -> isize {
+    // SAFETY: See above.
+    unsafe { make_call(number, arguments) }
+}
+
 /// Defines functions that only make one system call. Missing arguments are zero.
 macro_rules! system_calls {
-    ($($name:ident($($argument:ident),*) = $number:ident;)*) => {$(
+    (with $make:ident: $($name:ident($($argument:ident),*) = $number:ident;)*) => {$(
         #[allow(
             suspicious_runtime_symbol_definitions,
             reason = "each argument of a system call travels in a whole register"
         )]
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($argument: usize),*) -> isize {
-            let [a, b, c, d, e, f, ..] = [$($argument,)* 0, 0, 0, 0];
+            let [a, b, c, d, e, f, ..] = [$($argument,)* 0, 0, 0, 0, 0];
             // SAFETY: The function has the contract of its system call.
-            unsafe { make_call(libc::$number, [a, b, c, d, e, f]) }
+            unsafe { $make(libc::$number, [a, b, c, d, e, f]) }
         }
     )*};
 }
 
 system_calls! {
+    with make_call:
     gettimeofday(time, zone) = SYS_gettimeofday;
     getrandom(buffer, len, flags) = SYS_getrandom;
     epoll_wait(epoll, events, count, timeout) = SYS_epoll_pwait;
@@ -112,6 +123,32 @@ system_calls! {
     sendto(fd, bytes, len, flags, address, address_len) = SYS_sendto;
     write(fd, bytes, len) = SYS_write;
     writev(fd, parts, count) = SYS_writev;
+}
+
+system_calls! {
+    with make_any_call:
+    accept4(fd, address, address_len, flags) = SYS_accept4;
+    bind(fd, address, address_len) = SYS_bind;
+    close(fd) = SYS_close;
+    connect(fd, address, address_len) = SYS_connect;
+    epoll_create1(flags) = SYS_epoll_create1;
+    epoll_ctl(epoll, operation, fd, event) = SYS_epoll_ctl;
+    eventfd(count, flags) = SYS_eventfd2;
+    fdatasync(fd) = SYS_fdatasync;
+    fsync(fd) = SYS_fsync;
+    getpeername(fd, address, address_len) = SYS_getpeername;
+    getsockname(fd, address, address_len) = SYS_getsockname;
+    getsockopt(fd, level, name, value, len) = SYS_getsockopt;
+    listen(fd, backlog) = SYS_listen;
+    lseek64(fd, offset, whence) = SYS_lseek;
+    pread64(fd, buffer, len, offset) = SYS_pread64;
+    pwrite64(fd, bytes, len, offset) = SYS_pwrite64;
+    readv(fd, parts, count) = SYS_readv;
+    recvmsg(fd, message, flags) = SYS_recvmsg;
+    sendmsg(fd, message, flags) = SYS_sendmsg;
+    setsockopt(fd, level, name, value, len) = SYS_setsockopt;
+    shutdown(fd, how) = SYS_shutdown;
+    socket(family, kind, protocol) = SYS_socket;
 }
 
 /// A runtime reads the clock several times in each turn, so most reads skip [`make_call`].
@@ -249,8 +286,7 @@ unsafe extern "C" fn pthread_create(
     // SAFETY: The caller wants the routine to be called with this argument.
     let body = move || unsafe { start(argument) as usize };
     Mode::Simulator.during(|| {
-        hooks::arm();
-        thread.process.run.gaps.borrow_mut().extend(hooks::code_map().gap.clone());
+        switching::on_new_thread(thread);
         let created = thread.process.spawn(stack_bytes, body);
         // SAFETY: The caller has provided room for the handle.
         unsafe { *handle = created as pthread_t };

@@ -277,6 +277,11 @@ pub(crate) fn is_in_system_library(address: usize) -> bool {
     image().system.iter().any(|range| range.contains(&address))
 }
 
+/// Whether any statics are so large that each copy is a mapping.
+pub(super) fn has_large_statics() -> bool {
+    !image().mapped.is_empty()
+}
+
 /// Whether the statics in [`RUN_WIDE`] could be located.
 pub(crate) fn has_symbols() -> bool {
     image().has_symbols

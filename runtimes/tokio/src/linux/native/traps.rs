@@ -16,7 +16,7 @@ use seccompiler::{
 
 use super::memory::{Word, map_anonymous, page_bytes};
 use super::overrides::hosted_caller;
-use super::{Mode, cpu, fiber};
+use super::{Mode, cpu, fiber, rewind};
 use crate::linux::calls::{self, FIRST_DESCRIPTOR};
 use crate::linux::ending::Ending;
 use crate::linux::thread::Thread;
@@ -25,7 +25,8 @@ use crate::linux::thread::Thread;
 const PASS: usize = 0x5eed_bed0 << 32;
 const PASS_MASK: usize = 0xffff_ffff << 32;
 
-/// The calls that any code may make. They reach nothing outside the process.
+/// The calls that any code may make. They reach nothing outside the process. Of these, only
+/// `mprotect` is trapped, because a [rewind](super::rewind) must know of it.
 pub const HARMLESS_CALLS: &[i64] = &[
     libc::SYS_brk,
     libc::SYS_madvise,
@@ -55,6 +56,7 @@ const SIMULATOR_CALLS: &[i64] = &[
     libc::SYS_gettid,
     libc::SYS_lseek,
     libc::SYS_memfd_create,
+    libc::SYS_mprotect,
     libc::SYS_newfstatat,
     libc::SYS_openat,
     libc::SYS_pread64,
@@ -166,7 +168,11 @@ fn start_timer(timer: c_int, seconds: u32) {
 pub(super) unsafe fn real_system_call(number: i64, mut arguments: [usize; 6]) -> isize {
     arguments[5] = arguments[5] & !PASS_MASK | PASS;
     // SAFETY: The caller guarantees that the arguments are valid.
-    unsafe { cpu::system_call_and_clear(number, arguments) }
+    let result = unsafe { cpu::system_call_and_clear(number, arguments) };
+    if result >= 0 {
+        rewind::note_call(number, &arguments);
+    }
+    result
 }
 
 /// Makes a call of the simulator, or of the user's code outside the hosts, such as an invariant.
@@ -200,7 +206,7 @@ extern "C" fn on_system_call(_: c_int, _: *mut siginfo_t, context: *mut c_void) 
     let (number, arguments) = cpu::trapped_call(context);
     // SAFETY: These are the arguments with which the interrupted code has made the call.
     let result = unsafe {
-        if Mode::current() == Mode::Hosted {
+        if Mode::current() == Mode::Hosted && number != libc::SYS_mprotect {
             calls::simulate(number, &arguments.map(|value| Word::new(value)))
         } else {
             pass_on(number, arguments)

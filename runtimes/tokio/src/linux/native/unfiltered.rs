@@ -4,26 +4,29 @@
 //! simulator waits while it works.
 
 use std::panic::{self, AssertUnwindSafe};
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::mpsc::{self, Sender};
+use std::sync::atomic::{AtomicPtr, AtomicU32, Ordering};
 use std::{mem, ptr, thread};
 
+use super::rewind;
 use super::traps::real_system_call;
 use crate::linux::thread::STACK_BYTES;
 
-/// A job is never freed, because hosted code may already run at its end.
-type Job = &'static mut (dyn FnMut() + Send);
+// The phases of the thread.
+const WORKING: u32 = 0;
+const IDLE: u32 = 1;
 
 #[unsafe(link_section = "seedbed_run")]
-static JOBS: OnceLock<Sender<Job>> = OnceLock::new();
+static PHASE: Phase = Phase::new(WORKING);
+/// It points to a `&mut dyn FnMut()` on the stack of the waiting simulator.
+#[unsafe(link_section = "seedbed_run")]
+static JOB: AtomicPtr<()> = AtomicPtr::new(ptr::null_mut());
 
 /// A number for whose change one real thread can wait. Its methods use no thread-local, not even
 /// `errno`, because those of a donor belong to its fiber.
 pub(super) struct Phase(AtomicU32);
 
 impl Phase {
-    pub(super) fn new(phase: u32) -> Phase {
+    pub(super) const fn new(phase: u32) -> Phase {
         Phase(AtomicU32::new(phase))
     }
 
@@ -32,12 +35,10 @@ impl Phase {
         self.futex(libc::FUTEX_WAKE, 1);
     }
 
-    /// Returns the new phase.
-    pub(super) fn wait_while(&'static self, phase: u32) -> u32 {
+    pub(super) fn wait_while(&'static self, phase: u32) {
         while self.0.load(Ordering::SeqCst) == phase {
             self.futex(libc::FUTEX_WAIT, phase);
         }
-        self.0.load(Ordering::SeqCst)
     }
 
     fn futex(&'static self, operation: i32, value: u32) {
@@ -50,19 +51,24 @@ impl Phase {
 
 /// Call this before the filter is installed.
 pub(super) fn start() -> Result<(), String> {
-    let (sender, jobs) = mpsc::channel::<Job>();
-    JOBS.get_or_init(|| sender);
-    let spawned = thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
-        // Donors inherit the mask, so only the simulator's thread handles signals.
+    let spawned = thread::Builder::new().stack_size(STACK_BYTES).spawn(|| {
+        // Only the simulator's thread handles signals.
         mask_all_signals(libc::SIG_BLOCK);
-        for job in jobs {
-            job();
+        loop {
+            PHASE.enter(IDLE);
+            PHASE.wait_while(IDLE);
+            // SAFETY: `run` has stored the job, and sleeps during the call. So the job's borrows
+            // last, and no value is used by two threads at once. The simulator's state does not
+            // depend on its thread.
+            unsafe { (*JOB.load(Ordering::SeqCst).cast::<&mut dyn FnMut()>())() };
         }
     });
-    spawned.map(drop).map_err(|error| format!("cannot start a thread: {error}"))
+    spawned.map_err(|error| format!("cannot start a thread: {error}"))?;
+    PHASE.wait_while(WORKING);
+    Ok(())
 }
 
-fn mask_all_signals(how: i32) {
+pub(super) fn mask_all_signals(how: i32) {
     // SAFETY: The set is initialised before its use.
     unsafe {
         let mut all = mem::zeroed();
@@ -71,33 +77,29 @@ fn mask_all_signals(how: i32) {
     }
 }
 
-/// The caller must then wait for a [`Phase`] that the job changes.
-pub(super) fn submit(job: Job) {
-    JOBS.get().and_then(|jobs| jobs.send(job).ok()).expect("the thread runs");
+/// Runs `work` on this thread. It must not unwind.
+pub(super) fn run<T>(work: impl FnOnce() -> T) -> T {
+    rewind::rule_out();
+    let (mut work, mut result) = (Some(work), None);
+    let mut job: &mut dyn FnMut() = &mut || result = work.take().map(|work| work());
+    JOB.store((&raw mut job).cast(), Ordering::SeqCst);
+    PHASE.enter(WORKING);
+    PHASE.wait_while(WORKING);
+    result.expect("the job has run")
 }
 
 /// Runs the part of the simulator's step that starts a supervisor, and passes its panic on.
 pub(crate) fn start_supervisor<T>(start: impl FnOnce() -> T) -> T {
-    const WORKING: u32 = 0;
-    const DONE: u32 = 1;
-    let (mut start, mut result) = (Some(start), None);
-    let mut work =
-        || result = start.take().map(|start| panic::catch_unwind(AssertUnwindSafe(start)));
-    // SAFETY: The caller sleeps during the call, so the borrows last, and no value is used by two
-    // threads at once. The simulator's state does not depend on its thread.
-    let work = unsafe { mem::transmute::<&mut dyn FnMut(), Job>(&mut work) };
-    let phase: &Phase = Box::leak(Box::new(Phase::new(WORKING)));
-    submit(Box::leak(Box::new(move || {
+    let result = run(|| {
         mask_all_signals(libc::SIG_UNBLOCK);
         // SAFETY: No handler runs. A write to a dead supervisor must fail, and not end the run.
         unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
-        work();
+        let result = panic::catch_unwind(AssertUnwindSafe(start));
         mask_all_signals(libc::SIG_BLOCK);
         share_core_with_simulator();
-        phase.enter(DONE);
-    })));
-    phase.wait_while(WORKING);
-    result.expect("the job has run").unwrap_or_else(|payload| panic::resume_unwind(payload))
+        result
+    });
+    result.unwrap_or_else(|payload| panic::resume_unwind(payload))
 }
 
 /// A supervisor runs on the core of the thread that has started it. A switch to it is much faster

@@ -2,14 +2,16 @@
 //!
 //! A test binary has threads, and other tests have changed its statics, so it cannot fork a clean
 //! process. It therefore starts itself again as a *zygote*, which never reaches `main`. The zygote
-//! forks one child at a time. Each child reads one job from the zygote's socket, and writes its
-//! result. If a child fails, the zygote ends with it, and the next job starts a new one.
+//! forks one child at a time. The child reads a job from the zygote's socket, and writes its
+//! result. It then [rewinds](super::rewind) itself for the next job, or ends. If a child fails, the
+//! zygote ends with it, and the next job starts a new one.
 
 use std::any::Any;
 use std::convert::Infallible;
 use std::ffi::{CStr, c_char, c_int};
 use std::fs::File;
-use std::io::{self, ErrorKind, Read, Seek, Write};
+use std::io::{self, BufReader, ErrorKind, Read, Seek, Write};
+use std::mem::ManuallyDrop;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -22,7 +24,9 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use seedbed_linux::external::SETUP_STORE_VARIABLE;
 use seedbed_sim::runtime::{IsolatedJob, IsolationError};
 
+use super::donors::PoolSizes;
 use super::overrides::original;
+use super::rewind::{self, Snapshot};
 use super::{
     coverage, executable, heap, hooks, redirects, startup_heap, statics, traps, unfiltered,
 };
@@ -85,6 +89,8 @@ fn zygote_command(jobs: OwnedFd) -> Command {
     command.env(&*ZYGOTE_VARIABLE.to_string_lossy(), "1").stdin(jobs);
     // Lazy binding would write to the statics, and so repeat in each boot.
     command.env("LD_BIND_NOW", "1");
+    // The kernel would write to the thread-locals, and a rewind must not undo that.
+    command.env("GLIBC_TUNABLES", "glibc.pthread.rseq=0");
     // Its profile must not replace that of the test.
     command.env(coverage::PROFILE_VARIABLE, "/dev/null");
     // Statics then have the same addresses in every run. Some containers refuse the request.
@@ -109,10 +115,12 @@ fn setup_store() -> String {
 }
 
 fn write_job(to: &mut impl Write, job: &IsolatedJob<'_>) -> io::Result<()> {
+    let mut bytes = Vec::new();
     for function in [job.protocol as usize, job.run as usize] {
-        to.write_all(&function.wrapping_sub(code_base()).to_ne_bytes())?;
+        bytes.extend(function.wrapping_sub(code_base()).to_ne_bytes());
     }
-    write_frame(to, job.input)
+    push_frame(&mut bytes, job.input);
+    to.write_all(&bytes)
 }
 
 impl Zygote {
@@ -135,8 +143,9 @@ impl Zygote {
 
     fn exchange(&mut self, job: &IsolatedJob<'_>) -> io::Result<Vec<u8>> {
         write_job(&mut self.socket, job)?;
-        let mut reader =
+        let reader =
             InterruptibleReader { socket: &self.socket, is_interrupted: job.is_interrupted };
+        let mut reader = BufReader::new(reader);
         coverage::add_counts(&read_frame(&mut reader)?);
         read_frame(&mut reader)
     }
@@ -198,9 +207,10 @@ fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn write_frame(to: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
-    to.write_all(&bytes.len().to_ne_bytes())?;
-    to.write_all(bytes)
+/// Each write may wake the other process, so a message is assembled first.
+fn push_frame(message: &mut Vec<u8>, bytes: &[u8]) {
+    message.extend(bytes.len().to_ne_bytes());
+    message.extend(bytes);
 }
 
 /// This allocates nothing, so `malloc` may call it.
@@ -261,11 +271,13 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
     unsafe { hide_vdso(arguments.add(count as usize + 1)) };
     // SAFETY: The call only changes a setting. Without it, each donor would map its own heap.
     unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
+    let Some(pool_sizes) = PoolSizes::shared() else { return libc::EXIT_FAILURE };
+    rewind::reserve_stack();
     let image = prepare_image();
     // Each child would report the counts so far again.
     coverage::take_counts();
     if std::env::var_os(ONE_JOB_VARIABLE).is_some() {
-        serve_and_exit(image);
+        serve_and_exit(image, pool_sizes);
     }
     loop {
         let mut status = 0;
@@ -276,7 +288,7 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
                 -1 => return libc::EXIT_FAILURE,
                 0 => {
                     libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
-                    serve_and_exit(image)
+                    serve_and_exit(image, pool_sizes)
                 }
                 child => libc::waitpid(child, &mut status, 0),
             };
@@ -317,41 +329,71 @@ fn prepare_image() -> Result<(), String> {
     Ok(())
 }
 
-/// Sets up a fresh process, before its run begins.
-fn prepare_run() -> Result<(), String> {
+/// A process that is ready for its first run.
+struct PreparedProcess {
+    heap_start: usize,
+    snapshot: Option<Snapshot>,
+}
+
+fn prepare_process(pool_sizes: &PoolSizes) -> Result<PreparedProcess, String> {
     statics::install()?;
     // SAFETY: The process has one thread. A supervisor must not become a zygote.
     unsafe { libc::unsetenv(ZYGOTE_VARIABLE.as_ptr()) };
     unfiltered::start()?;
-    node::allow_boots();
-    heap::install()?;
-    traps::install()
+    let heap_start = heap::reserve()?;
+    pool_sizes.start_pool();
+    let mut snapshot = Snapshot::prepare();
+    traps::install()?;
+    if let Some(snapshot) = &mut snapshot {
+        snapshot.save();
+    }
+    Ok(PreparedProcess { heap_start, snapshot })
 }
 
-fn serve_and_exit(image: Result<(), String>) -> ! {
-    let code = serve_one_job(image).map_or(libc::EXIT_FAILURE, |()| 0);
+fn serve_and_exit(image: Result<(), String>, pool_sizes: &PoolSizes) -> ! {
+    let process = image.and_then(|()| prepare_process(pool_sizes));
+    let snapshot = process.as_ref().ok().and_then(|process| process.snapshot.as_ref());
+    let code = loop {
+        if let Ok(process) = &process {
+            heap::open(process.heap_start);
+        }
+        if serve_one_job(process.as_ref().err()).is_err() {
+            break libc::EXIT_FAILURE;
+        }
+        pool_sizes.fit_to_run();
+        // SAFETY: The job is over, and has returned no value.
+        if !snapshot.is_some_and(|snapshot| unsafe { snapshot.rewind() }) {
+            break 0;
+        }
+    };
     // SAFETY: The call has no preconditions.
     unsafe { libc::_exit(code) }
 }
 
-/// Fails if the caller has closed the socket.
-fn serve_one_job(image: Result<(), String>) -> io::Result<()> {
+/// Fails if the caller has closed the socket. `problem` says why no run is possible.
+fn serve_one_job(problem: Option<&String>) -> io::Result<()> {
     type Protocol = fn() -> Box<dyn Any>;
     type Run = fn(Box<dyn Any>, &[u8]) -> Vec<u8>;
     // SAFETY: The standard input is the socket, and nothing else in this process uses it.
-    let mut socket = unsafe { File::from_raw_fd(libc::STDIN_FILENO) };
-    let protocol = code_base().wrapping_add(read_word(&mut socket)?);
-    let run = code_base().wrapping_add(read_word(&mut socket)?);
+    let socket = ManuallyDrop::new(unsafe { File::from_raw_fd(libc::STDIN_FILENO) });
+    // The caller sends no second job before it has the answer.
+    let mut reader = BufReader::new(&*socket);
+    let protocol = code_base().wrapping_add(read_word(&mut reader)?);
+    let run = code_base().wrapping_add(read_word(&mut reader)?);
     // SAFETY: `write_job` has sent functions of these types; see `code_base`.
     let (protocol, run) = unsafe {
         (std::mem::transmute::<usize, Protocol>(protocol), std::mem::transmute::<usize, Run>(run))
     };
-    let input = read_frame(&mut socket)?;
+    let input = read_frame(&mut reader)?;
 
-    let answer = match image.and_then(|()| prepare_run()) {
-        Ok(()) => [&[OUTPUT], &run(protocol(), &input)[..]].concat(),
-        Err(reason) => [&[ERROR], reason.as_bytes()].concat(),
+    let answer = if let Some(problem) = problem {
+        [&[ERROR], problem.as_bytes()].concat()
+    } else {
+        node::allow_boots();
+        [&[OUTPUT], &run(protocol(), &input)[..]].concat()
     };
-    write_frame(&mut socket, &coverage::take_counts())?;
-    write_frame(&mut socket, &answer)
+    let mut message = Vec::new();
+    push_frame(&mut message, &coverage::take_counts());
+    push_frame(&mut message, &answer);
+    (&*socket).write_all(&message)
 }

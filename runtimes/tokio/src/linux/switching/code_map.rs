@@ -32,6 +32,8 @@ pub(crate) struct CodeMap {
     pub(crate) counter_span: Range<usize>,
     /// The warning about the switch points that this build has lost.
     pub(crate) gap: Option<String>,
+    /// The same for those that optimisation has removed.
+    pub(crate) inlining_gap: Option<String>,
     pub(super) own: OwnCrates,
     has_function_of_test: bool,
     /// The functions of the program in each [`BUCKET_BYTES`] of code, from `code_start`.
@@ -58,6 +60,7 @@ impl CodeMap {
         });
         map.counter_span = map.find_counter_span().unwrap_or_default();
         map.gap = map.describe_gap();
+        map.inlining_gap = map.describe_inlining().filter(|_| map.gap.is_none());
         map
     }
 
@@ -159,15 +162,16 @@ impl CodeMap {
                 String::from_utf8_lossy(name)
             ));
         }
+        let text = "the executable is stripped, so threads switch only at system calls. \
+                    Set `strip = \"debuginfo\"` in the profile";
+        self.synchronizing.is_empty().then(|| text.to_owned())
+    }
+
+    fn describe_inlining(&self) -> Option<String> {
         let has_atomics =
             self.synchronizing.iter().any(|function| function.name.contains("atomic_load"));
         let crates = Vec::from_iter(self.optimized_crates.iter().copied());
         let problem = match crates.len() {
-            _ if self.synchronizing.is_empty() => {
-                let text = "the executable is stripped, so threads switch only at system calls. \
-                            Set `strip = \"debuginfo\"` in the profile";
-                return Some(text.to_owned());
-            }
             0 if has_atomics => return None,
             0 => "all crates".to_owned(),
             1..=NAMED_CRATES_MAX => list_names(&crates),

@@ -68,6 +68,17 @@ impl fmt::Display for SwitchNote {
     }
 }
 
+/// Begins to switch the threads of a boot, and warns of the switch points that this build lacks.
+pub(super) fn on_new_thread(creator: &Thread) {
+    hooks::arm();
+    let (run, map) = (creator.process.run, hooks::code_map());
+    // Most other tests have a thread only for files and names, and look for no race.
+    let seeks_races =
+        run.test.try_borrow().is_ok_and(|test| test.body.is_none() || test.has_workers);
+    let inlining_gap = map.inlining_gap.iter().filter(|_| seeks_races);
+    run.gaps.borrow_mut().extend(map.gap.iter().chain(inlining_gap).cloned());
+}
+
 /// A log line must not change the schedule, and no other thread could use a borrowed state.
 fn is_interruptible(thread: &Thread) -> bool {
     !thread.is_helper.get()
