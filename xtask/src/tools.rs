@@ -84,6 +84,7 @@ pub const SKOPEO: Tool = program("skopeo");
 pub const SLURM: Tool = program("sbatch");
 pub const SQLITE: Tool = python("python3", "import sqlite3");
 pub const STRACE: Tool = file("strace", "/usr/bin/strace");
+pub const PERF: Tool = program("perf");
 pub const SYSTEM_PYTHON: Tool = file("python3", "/usr/bin/python3");
 pub const TIME: Tool = file("time", "/usr/bin/time");
 pub const UMOCI: Tool = program("umoci");

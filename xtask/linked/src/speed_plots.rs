@@ -36,7 +36,7 @@ impl SpeedPlotsArgs {
         let SpeedMeasurements { kernel, tokio, hosts, jobs, cores } =
             serde_json::from_slice(&text)?;
         let messages = Axis::new("messages per second", Scale::Linear);
-        let per_second = Axis::new("per CPU second", Scale::Logarithmic);
+        let per_second = Axis::new("seeds per CPU second", Scale::Logarithmic);
         let by_hosts = [
             Axis::new("hosts", Scale::Logarithmic),
             Axis::new("CPU time per event (µs)", Scale::Linear),
@@ -45,7 +45,7 @@ impl SpeedPlotsArgs {
             [Axis::new("jobs", Scale::Span), Axis::new("seeds per second", Scale::Linear)];
         let figures = [
             of_rates("kernel", "The kernel and a hand-written loop", messages, &kernel),
-            of_rates("tokio", "One tokio program in three simulators", per_second, &tokio),
+            of_rates("tokio", "Three services in three simulators", per_second, &tokio),
             figure("hosts", "The cost of an event", by_hosts, Shape::MarkedLine, hosts),
             figure("jobs", "Sweeps of the storms", by_jobs, Shape::MarkedLine, jobs),
         ];

@@ -1,4 +1,4 @@
-//! Runs the benchmarks that compare seedbed with its peers, and reads their tables.
+//! Runs the benchmark that compares the kernel with a hand-written loop, and reads its table.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,6 @@ use super::checkout::SourceTree;
 pub type Rates = BTreeMap<String, BTreeMap<String, f64>>;
 
 pub const LOOP: &str = "hand-written loop";
-pub const MADSIM: &str = "madsim";
 pub const SEEDBED: &str = "seedbed";
 
 /// The workloads of sim/benches/kernel that have a target, and their names in tables.
@@ -65,34 +64,6 @@ fn read_kernel_table(table: &str, rates: &mut Rates) -> Result<()> {
     Ok(())
 }
 
-/// The rates of one tokio program under seedbed, madsim and turmoil.
-pub fn tokio(tree: &SourceTree) -> Result<Rates> {
-    let shell = tree.shell()?;
-    shell.set_var("CARGO_TARGET_DIR", tree.folder.join("target/tokio-bench"));
-    let script = crate::find_files(&tree.folder, "examples/real/**/bench/compare")?.remove(0);
-    let table = cmd!(shell, "bash {script}").read()?;
-    let rates = read_tokio_table(&table)?;
-    ensure!(!rates.is_empty(), "the benchmark printed no rate:\n{table}");
-    Ok(rates)
-}
-
-fn read_tokio_table(table: &str) -> Result<Rates> {
-    let figure = Regex::new(r"(ping-pong|idle|boot): +([\d.]+)")?;
-    let mut rates = Rates::new();
-    for line in table.lines() {
-        let simulator = line.split(' ').next().unwrap_or_default();
-        for found in figure.captures_iter(line) {
-            let number: f64 = found[2].parse()?;
-            match &found[1] {
-                "ping-pong" => keep_best(&mut rates, "ping-pong: messages", simulator, number),
-                "idle" => keep_best(&mut rates, "idle hosts: virtual s", simulator, number),
-                _ => keep_best(&mut rates, "boots: seeds", simulator, 1e6 / number),
-            }
-        }
-    }
-    Ok(rates)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -109,15 +80,5 @@ kernel             fastest       │ slowest
         let mut rates = Rates::new();
         read_kernel_table(table, &mut rates).unwrap();
         assert_eq!((rates["ping-pong"][LOOP], rates["ping-pong"][SEEDBED]), (53.5e6, 0.9e6));
-    }
-
-    #[test]
-    fn the_best_round_of_a_simulator_counts() {
-        let table = "\
-madsim   ping-pong:   900000 messages/s   idle:  4000 virtual s/s   boot:    50 us/seed
-madsim   ping-pong:   800000 messages/s   idle:  5000 virtual s/s   boot:    40 us/seed";
-        let rates = read_tokio_table(table).unwrap();
-        let of_madsim = Vec::from_iter(rates.values().map(|rates| rates[MADSIM]));
-        assert_eq!(of_madsim, [25_000.0, 5_000.0, 900_000.0]);
     }
 }

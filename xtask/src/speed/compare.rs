@@ -4,8 +4,9 @@ use anyhow::Result;
 use clap::{Args, ValueEnum, value_parser};
 
 use super::Spread;
-use super::benchmarks::{self, LOOP, MADSIM, Rates, SEEDBED};
+use super::benchmarks::{self, LOOP, Rates, SEEDBED};
 use super::checkout::SourceTree;
+use super::services::{self, MADSIM};
 use super::sweep::MeasuredSweep;
 use crate::tools::{self, ETCD, TIME, VALGRIND};
 
@@ -79,7 +80,7 @@ impl CompareArgs {
                 SpeedRow::Sweeps => comparison.sweeps()?,
                 SpeedRow::Kernel => comparison.against_peer(LOOP, benchmarks::kernel)?,
                 SpeedRow::Pages => comparison.pages()?,
-                SpeedRow::Tokio => comparison.against_peer(MADSIM, benchmarks::tokio)?,
+                SpeedRow::Tokio => comparison.against_peer(MADSIM, services::rates)?,
                 SpeedRow::Etcd => comparison.etcd()?,
                 SpeedRow::Memory => comparison.memory()?,
             }
@@ -125,8 +126,10 @@ impl Comparison {
         println!("\n{:<30}{:>8}{:>8}", format!("seedbed / {peer}"), "base", "head");
         for workload in sides[1].keys() {
             let [base, head] = sides.each_ref().map(|side| match side.get(workload) {
-                Some(rates) => format!("{:.2}", rates[SEEDBED] / rates[peer]),
-                None => "-".to_owned(),
+                Some(rates) if rates.contains_key(peer) => {
+                    format!("{:.2}", rates[SEEDBED] / rates[peer])
+                }
+                _ => "-".to_owned(),
             });
             println!("{workload:<30}{base:>8}{head:>8}");
         }

@@ -9,6 +9,7 @@ pub mod instructions;
 mod large_clusters;
 mod pages;
 mod plots;
+pub mod services;
 mod sweep;
 
 use anyhow::Result;
@@ -34,8 +35,12 @@ pub enum SpeedTask {
     Profiles,
     /// Measures time and memory with up to a million hosts, and fails on superlinear growth.
     LargeClusters(large_clusters::LargeClustersArgs),
-    /// Measures the tokio runtime against madsim and turmoil.
-    Tokio,
+    /// Measures three services under `#[seedbed::test]`, beside madsim and turmoil.
+    Tokio {
+        /// Only fails if the store is too slow beside madsim.
+        #[arg(long)]
+        check: bool,
+    },
     /// Compares the CPU time of each challenge of Gossip Glomers with its length in real time.
     Glomers(glomers::GlomersArgs),
     /// Times the page of a long run and a click in a browser, also on WebAssembly.
@@ -56,7 +61,8 @@ impl SpeedTask {
             SpeedTask::Builds(args) => args.run(),
             SpeedTask::Profiles => builds::compare_profiles(shell),
             SpeedTask::LargeClusters(args) => args.run(),
-            SpeedTask::Tokio => Ok(cmd!(shell, "bash examples/real/tokio/bench/compare").run()?),
+            SpeedTask::Tokio { check: true } => services::check_floors(),
+            SpeedTask::Tokio { check: false } => services::print_rates(),
             SpeedTask::Glomers(args) => glomers::measure(shell, args),
             SpeedTask::Browser => time_browser(shell),
         }
@@ -68,7 +74,11 @@ impl SpeedTask {
             Self::Glomers(_) => &[PYTHON, TIME],
             Self::Browser => &[CHROMIUM, PYTHON, RUST_WASM],
             // These ask for their programs themselves, or need none.
-            Self::Compare(_) | Self::Check(_) | Self::Pages(_) | Self::Plots | Self::Tokio => &[],
+            Self::Compare(_)
+            | Self::Check(_)
+            | Self::Pages(_)
+            | Self::Plots
+            | Self::Tokio { .. } => &[],
         }
     }
 }

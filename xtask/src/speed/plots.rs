@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::benchmarks::{self, Rates};
 use super::checkout::SourceTree;
+use super::services;
 use super::sweep::MeasuredSweep;
 use crate::tools::{self, TIME};
 
@@ -34,7 +35,7 @@ pub fn measure_and_draw() -> Result<()> {
     let cores = thread::available_parallelism()?.get();
     let measurements = SpeedMeasurements {
         kernel: benchmarks::kernel(&tree)?,
-        tokio: benchmarks::tokio(&tree)?,
+        tokio: services::rates(&tree)?,
         hosts: cost_by_hosts(&tree, &program)?,
         jobs: rate_by_jobs(&tree, &program, cores)?,
         cores,
