@@ -195,8 +195,7 @@ impl Thread {
         if self.is_helper.get() {
             return;
         }
-        // A single thread has no races.
-        if self.process.thread_count() > 1 {
+        if self.process.has_races(self) {
             switching::on_system_call(self, call, point);
         }
         if point == StallPoint::Before && self.process.is_halted.get() {

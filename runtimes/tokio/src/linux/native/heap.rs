@@ -14,10 +14,11 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use dlmalloc::{Allocator, Dlmalloc};
+use dlmalloc::Allocator;
 
 use super::memory::{clear, map_anonymous, move_to_file};
 use super::overrides::original;
+use super::small_blocks::{CachingHeap, chunk_bytes};
 use super::{Mode, rewind, startup_heap};
 
 const HEAP_ADDRESS: usize = 0x1000_0000_0000;
@@ -73,9 +74,9 @@ unsafe impl Allocator for Reservation {
 struct Heap {
     start: usize,
     released_end: Cell<usize>,
-    for_program: UnsafeCell<Dlmalloc<Reservation>>,
-    for_logs: UnsafeCell<Dlmalloc<Reservation>>,
-    for_simulator: UnsafeCell<Dlmalloc<Reservation>>,
+    for_program: UnsafeCell<CachingHeap<Reservation>>,
+    for_logs: UnsafeCell<CachingHeap<Reservation>>,
+    for_simulator: UnsafeCell<CachingHeap<Reservation>>,
 }
 
 // SAFETY: In the process of a run, only one thread at a time executes code that can allocate.
@@ -138,7 +139,7 @@ pub(super) fn open(start: usize) {
     let allocator = |index: usize| {
         USED_ENDS[index].store(start + OFFSETS[index], Relaxed);
         let end = start + OFFSETS.get(index + 1).unwrap_or(&HEAP_BYTES);
-        UnsafeCell::new(Dlmalloc::new_with_allocator(Reservation { next: &USED_ENDS[index], end }))
+        UnsafeCell::new(CachingHeap::new(Reservation { next: &USED_ENDS[index], end }))
     };
     let [for_program, for_logs, for_simulator] = std::array::from_fn(allocator);
     let released_end = Cell::new(start);
@@ -160,7 +161,7 @@ pub(super) unsafe fn clear_all() {
 
 /// Takes a new block from the heap of the caller. `None` if that is the C library's.
 #[inline(always)]
-fn allocate(take: impl FnOnce(&mut Dlmalloc<Reservation>) -> *mut u8) -> Option<*mut c_void> {
+fn allocate(take: impl FnOnce(&mut CachingHeap<Reservation>) -> *mut u8) -> Option<*mut c_void> {
     let heap = HEAP.get()?;
     // SAFETY: No other reference to the allocator exists; see `Heap`.
     let take_from = |allocator: &UnsafeCell<_>| take(unsafe { &mut *allocator.get() }).cast();
@@ -181,8 +182,8 @@ fn allocate(take: impl FnOnce(&mut Dlmalloc<Reservation>) -> *mut u8) -> Option<
 
 /// The heap of an existing block.
 enum BlockOwner {
-    Hosted(*mut Dlmalloc<Reservation>),
-    Simulator(*mut Dlmalloc<Reservation>),
+    Hosted(*mut CachingHeap<Reservation>),
+    Simulator(*mut CachingHeap<Reservation>),
     Library,
     /// The block is never freed.
     Frozen,
@@ -221,7 +222,7 @@ unsafe extern "C" {
 unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
     // SAFETY: The calls have no preconditions.
     unsafe {
-        allocate(|heap| heap.c_malloc(size))
+        allocate(|own| own.allocate(size))
             .or_else(|| startup_heap::allocate(1, size))
             .unwrap_or_else(|| __libc_malloc(size))
     }
@@ -231,7 +232,7 @@ unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
 unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
     // SAFETY: As for `malloc`.
     unsafe {
-        allocate(|heap| heap.calloc(count.saturating_mul(size), 1))
+        allocate(|own| own.heap.calloc(count.saturating_mul(size), 1))
             .or_else(|| startup_heap::allocate(1, count.saturating_mul(size)))
             .unwrap_or_else(|| __libc_calloc(count, size))
     }
@@ -241,7 +242,7 @@ unsafe extern "C" fn calloc(count: usize, size: usize) -> *mut c_void {
 unsafe extern "C" fn memalign(alignment: usize, size: usize) -> *mut c_void {
     // SAFETY: The caller has provided a valid alignment.
     unsafe {
-        allocate(|heap| heap.c_memalign(alignment, size))
+        allocate(|own| own.heap.c_memalign(alignment, size))
             .or_else(|| startup_heap::allocate(alignment, size))
             .unwrap_or_else(|| __libc_memalign(alignment, size))
     }
@@ -268,10 +269,10 @@ unsafe extern "C" fn realloc(block: *mut c_void, size: usize) -> *mut c_void {
     unsafe {
         match owner_of(block) {
             _ if block.is_null() => return malloc(size),
-            BlockOwner::Hosted(heap) => return (*heap).c_realloc(block.cast(), size).cast(),
+            BlockOwner::Hosted(own) => return (*own).heap.c_realloc(block.cast(), size).cast(),
             BlockOwner::Library => return __libc_realloc(block, size),
-            BlockOwner::Simulator(heap) => {
-                let resized = (*heap).c_realloc(block.cast(), size);
+            BlockOwner::Simulator(own) => {
+                let resized = (*own).heap.c_realloc(block.cast(), size);
                 if !resized.is_null() || size == 0 {
                     return resized.cast();
                 }
@@ -294,7 +295,7 @@ unsafe extern "C" fn free(block: *mut c_void) {
     // SAFETY: As for `realloc`.
     unsafe {
         match owner_of(block) {
-            BlockOwner::Hosted(heap) | BlockOwner::Simulator(heap) => (*heap).c_free(block.cast()),
+            BlockOwner::Hosted(own) | BlockOwner::Simulator(own) => (*own).free(block.cast()),
             BlockOwner::Library => __libc_free(block),
             BlockOwner::Frozen => {}
         }
@@ -303,7 +304,6 @@ unsafe extern "C" fn free(block: *mut c_void) {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn malloc_usable_size(block: *mut c_void) -> usize {
-    const FLAG_BITS: usize = 7;
     // SAFETY: The caller has provided a block.
     if let Some(size) = unsafe { startup_heap::size_of_block(block) } {
         return size;
@@ -312,7 +312,6 @@ unsafe extern "C" fn malloc_usable_size(block: *mut c_void) -> usize {
         // SAFETY: The type is that of the C library's function, and the block is the library's.
         return unsafe { original!(malloc_usable_size: fn(*mut c_void) -> usize)(block) };
     }
-    // SAFETY: dlmalloc keeps the size of a block, including that word, in the word before it.
-    let header = unsafe { *block.cast::<usize>().sub(1) };
-    (header & !FLAG_BITS) - size_of::<usize>()
+    // SAFETY: The block is from a heap of the run.
+    unsafe { chunk_bytes(block.cast()) - size_of::<usize>() }
 }

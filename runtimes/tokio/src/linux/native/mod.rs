@@ -18,7 +18,7 @@
 //! | `cycle_counter` | `rdtsc` |
 //! | `unfiltered` | the thread that starts donors and supervisors |
 //! | `executable` | the symbols and the libraries of the running program |
-//! | `heap` | memory whose addresses are the same in every run |
+//! | `heap`, `small_blocks` | memory whose addresses are the same in every run |
 //! | `memory` | access to the arguments of a system call |
 //! | `coverage` | the counters of `-C instrument-coverage` |
 //! | `probe` | a waker that reveals where a future waits |
@@ -45,6 +45,7 @@ pub(super) mod probe;
 mod redirects;
 mod rewind;
 pub(super) mod signals;
+mod small_blocks;
 mod startup_heap;
 pub(super) mod statics;
 pub(super) mod traps;

@@ -131,7 +131,7 @@ pub(super) fn on_call(thread: &'static Thread, call: &HookedCall) {
         return;
     }
     thread.points_in_log_line.set(0);
-    if thread.process.thread_count() > 1 {
+    if thread.process.has_races(thread) {
         pass_site(thread, site);
     }
     watch_for_spinning(thread, &thread.points_in_a_row);
