@@ -333,6 +333,8 @@ pub trait AnyService: Sync {
     fn has_reads(&self) -> bool;
     /// Whether an operation only reads.
     fn is_read(&self, op: &Value) -> bool;
+    /// Whether a result reports that its operation has failed.
+    fn is_failure(&self, ret: &Value) -> bool;
     /// See [`Service::is_partial`](seedbed_sim::Service::is_partial).
     fn is_partial(&self, op: &Value) -> bool;
     /// The options of the first workload, for a scenario that has no `workloads`.

@@ -311,6 +311,10 @@ impl<P: Programs> TestableService for Jobs<P> {
     const MAIN_MEASURES: &'static [&'static str] = &["job_time_ns"];
     const FINAL_OPERATIONS_READ_DATA: bool = false;
 
+    fn is_failure(ret: &JobRet) -> bool {
+        matches!(ret, JobRet::Failed { .. })
+    }
+
     fn workloads() -> Vec<WorkloadKind<Self>> {
         vec![
             WorkloadKind::new(

@@ -166,6 +166,8 @@ struct Line {
     #[serde(default)]
     absent: VecMap<String, String>,
     #[serde(default)]
+    timed_out: Vec<String>,
+    #[serde(default)]
     occurrences: VecMap<String, Vec<Option<f64>>>,
     messages: SentMessages,
     #[serde(default)]
@@ -197,6 +199,7 @@ impl Line {
             measures: self.measures,
             unfinished: self.unfinished,
             absent: self.absent,
+            timed_out: self.timed_out,
             messages: Messages {
                 by_kind: self.messages.by_kind,
                 idle_by_kind: self.messages.idle_by_kind,

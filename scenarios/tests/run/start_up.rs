@@ -155,3 +155,42 @@ fn a_throughput_has_no_value_if_the_start_up_may_hide_an_outage() {
     }));
     assert!(record.absent["throughput"].contains("before the first operation succeeded"));
 }
+
+#[test]
+fn a_period_in_which_all_hosts_are_down_is_unavailable_for_clients_without_a_rate() {
+    let part = json!({ "of": "availability", "from": "2s", "until": "3500ms" });
+    let record = run(&json!({
+        "protocol": "kv", "nodes": 3, "workloads": [{ "kv": {} }], "end": { "heal_at": "6s" },
+        "network": { "latency": { "uniform": ["5ms", "20ms"] } },
+        "faults": [{ "crash": { "at": "2s", "for": "1500ms", "select": "all" } }],
+        "measures": [{ "name": "period", "part": part }],
+    }));
+    assert!(record.measures["period"] < 0.1, "{:?}", record.measures);
+}
+
+/// A word count that takes a few seconds.
+fn slow_jobs(times: u32, fault: &Value) -> Value {
+    json!({
+        "protocol": "mapreduce", "nodes": { "coordinator": 1, "worker": 3 }, "faults": [fault],
+        "params": { "map_rate": "10kB/s", "reduce_rate": "10kB/s" },
+        "inputs": [{ "random_text": { "files": 6, "size": "5kB" } }],
+        "workloads": [{ "jobs": { "job": { "run": "wc", "reduces": 3 }, "times": times } }],
+        "measures": ["latency_p99", "availability", "success_share"],
+    })
+}
+
+#[test]
+fn the_job_that_was_running_when_an_outage_began_has_a_latency() {
+    let crash = json!({ "crash": { "at": "500ms", "for": "60s", "select": "coordinator" } });
+    assert!(milliseconds(&slow_jobs(3, &crash), "latency_p99_ns") > 60_000.0);
+}
+
+#[test]
+fn a_failed_job_is_no_success() {
+    let hang = json!({ "disk_stuck": { "at": "300ms", "for": "5s", "select": "n2" } });
+    let mut scenario = slow_jobs(1, &hang);
+    scenario["params"]["task_timeout"] = json!("2s");
+    scenario["params"]["max_attempts"] = json!(1);
+    let measures = run(&scenario).measures;
+    assert_eq!((measures["availability"], measures["success_share"]), (0.0, 0.0));
+}

@@ -391,6 +391,10 @@ impl<S: TestableService> AnyService for Typed<S> {
         S::IS_READ.is_some()
     }
 
+    fn is_failure(&self, ret: &Value) -> bool {
+        S::is_failure(ret.get())
+    }
+
     fn is_read(&self, op: &Value) -> bool {
         S::IS_READ.is_some_and(|is_read| is_read(op.get()))
     }

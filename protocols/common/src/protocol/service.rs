@@ -178,6 +178,13 @@ pub trait TestableService: Service + Sized {
         true
     }
 
+    /// Whether a result reports that its operation has failed, as that of a failed job does. Such
+    /// an operation adds nothing to the throughput or the availability.
+    fn is_failure(ret: &Self::Ret) -> bool {
+        let _ = ret;
+        false
+    }
+
     /// The measures available to every protocol that offers the service.
     fn measures<N: Node<Service = Self>>() -> Vec<Box<dyn Measure<N>>> {
         Vec::new()

@@ -70,12 +70,11 @@ pub(crate) struct Demand {
     /// The settings of each client.
     clients: Vec<ClientLimits>,
     start_up: StartUp,
-    /// Those of these clients in the whole run. A short period may have only slow successes.
-    outages: Outages,
+    /// Only in a part: the operations of its clients in the whole run. They show what is usual,
+    /// because a short period may have only slow successes.
+    whole_run: Option<Vec<Timing>>,
     /// The period of a part.
     period: Range<SimTime>,
-    /// The operations that were due before that period, and ended after its start.
-    overlapping: Vec<Timing>,
     /// The time until which the workloads have gone on, unless they ran out of operations.
     workloads_until: Option<SimTime>,
 }
@@ -95,15 +94,13 @@ impl Demand {
             backlog_max: config.timeout.min(BACKLOG_MAX),
             has_rate: config.interval.is_some(),
         });
-        let outages = Outages::of(operations.iter());
         let mut demand = Demand {
             timings: operations,
             requests,
             clients: clients.collect(),
             start_up: StartUp::default(),
-            outages,
+            whole_run: None,
             period: SimTime::ZERO..SimTime::MAX,
-            overlapping: Vec::new(),
             workloads_until: world.clients().workloads_until(),
         };
         demand.add_unsent(world);
@@ -137,15 +134,16 @@ impl Demand {
     pub(crate) fn part(&self, part: &MeasurePart) -> Demand {
         let mut own = self.clone();
         own.timings.retain(|timing| part.includes(timing.client, part.from));
-        own.outages = Outages::of(own.timings.iter());
+        own.whole_run = Some(own.timings.clone());
         let at = |time: Nanos| SimTime::ZERO.saturating_add(time.duration());
         own.period = at(part.from)..part.until.map_or(SimTime::MAX, at);
-        let overlaps = |timing: &&Timing| (timing.due..timing.ended).contains(&at(part.from));
-        let earlier = own.timings.iter().filter(|timing| timing.due < at(part.from));
-        own.overlapping = earlier.filter(overlaps).copied().collect();
         own.timings.retain(|timing| part.includes(timing.client, Nanos(timing.due.nanos())));
         own.requests.retain(|timing| part.includes(timing.client, Nanos(timing.sent.nanos())));
         own
+    }
+
+    fn whole_run(&self) -> &[Timing] {
+        self.whole_run.as_ref().unwrap_or(&self.timings)
     }
 
     fn is_overdue(&self, timing: &Timing) -> bool {
@@ -175,10 +173,7 @@ impl Demand {
 
     /// The operations of this class that were due after the start-up.
     fn after_start_up(&self, class: OperationClass) -> Vec<Timing> {
-        let counts = |timing: &&Timing| {
-            let start = self.start_up.end_for(timing.client);
-            Some(timing.due) >= start && class.include(timing)
-        };
+        let counts = |timing: &&Timing| !self.start_up.includes(timing) && class.include(timing);
         self.timings.iter().filter(counts).copied().collect()
     }
 
@@ -273,7 +268,8 @@ impl Demand {
         let last_end = self.timings.iter().map(|timing| timing.ended).max()?;
         let from = self.start_up.end.unwrap_or(first_due);
         let until = self.workloads_until.unwrap_or(last_end);
-        let is_in_time = |timing: &Timing| timing.ended <= until || !self.outages.has_held(timing);
+        let outages = Outages::of(self.whole_run().iter());
+        let is_in_time = |timing: &Timing| timing.ended <= until || !outages.has_held(timing);
         let successes = self.successes().filter(|timing| timing.sent >= from && is_in_time(timing));
         let successes = successes.count();
         // The backlog of the start-up must not lift the throughput above the rate.
@@ -294,7 +290,8 @@ impl Demand {
     fn availability(&self) -> Option<f64> {
         let usual_times = self.usual_times();
         let (mut served, mut missed) = (0.0, 0.0);
-        for timing in self.overlapping.iter().chain(&self.timings) {
+        let outages = Outages::of(self.whole_run().iter());
+        for timing in self.whole_run() {
             let client = self.clients.get(timing.client.index());
             let client = client.filter(|_| !timing.client.is_operator());
             let backlog_max = client.map_or(BACKLOG_MAX, |client| client.backlog_max);
@@ -310,7 +307,7 @@ impl Demand {
                 usual.map_or(0.0, |usual| lost.div_duration_f64(usual))
             };
             let own_weight = if self.period.contains(&timing.due) { 1.0 } else { 0.0 };
-            let is_held = !has_no_rate && self.outages.has_held(timing);
+            let is_held = !has_no_rate && outages.has_held(timing);
             if timing.ending == OperationEnd::Succeeded && !self.is_overdue(timing) && !is_held {
                 served += own_weight;
                 // With a rate, this many would have become overdue behind it.
@@ -331,7 +328,8 @@ impl Demand {
             percentile(&times, 50)
         };
         let mut by_client: BTreeMap<NodeId, Vec<Duration>> = BTreeMap::new();
-        for timing in self.successes() {
+        let is_success = |timing: &&Timing| timing.ending == OperationEnd::Succeeded;
+        for timing in self.whole_run().iter().filter(is_success) {
             by_client.entry(timing.client).or_default().push(timing.ended - timing.sent);
         }
         let of_all = median(by_client.values().flatten().copied().collect());

@@ -17,6 +17,8 @@ pub(super) struct StartUp {
     /// `None` if nothing was due after the first success, as in a run with a single job. The
     /// start-up then cannot be told from the work, and nothing is left out.
     pub(super) end: Option<SimTime>,
+    /// Whether a fault has ended it, and not the first success.
+    ends_with_outage: bool,
     /// Whether a fault has begun during a long start-up and outlasted it. Nothing then tells how
     /// much of that time was an outage.
     pub(super) is_ambiguous: bool,
@@ -29,12 +31,16 @@ impl StartUp {
     pub(super) fn of(timings: &[Timing], faults: &[Span], load_end: SimTime) -> StartUp {
         let end = find_end(timings, faults);
         let is_ambiguous = end.is_some_and(|end| faults.iter().any(|fault| straddles(fault, end)));
-        StartUp { end, is_ambiguous, settled: ends_of_clients(timings, faults, load_end) }
+        let ends_with_outage = end.is_some() && end != first_success(timings);
+        let settled = ends_of_clients(timings, faults, load_end);
+        StartUp { end, ends_with_outage, is_ambiguous, settled }
     }
 
-    /// The time from which the latencies of this client count.
-    pub(super) fn end_for(&self, client: NodeId) -> Option<SimTime> {
-        self.end.max(self.settled.get(&client).copied())
+    /// Whether latencies leave this operation out.
+    pub(super) fn includes(&self, timing: &Timing) -> bool {
+        // An operation that was in flight when an outage began has waited through it.
+        let moment = if self.ends_with_outage { timing.ended } else { timing.due };
+        Some(moment) < self.end || Some(&timing.due) < self.settled.get(&timing.client)
     }
 }
 
@@ -73,13 +79,14 @@ fn straddles(fault: &Span, end: SimTime) -> bool {
         && fault.until(SimTime::MAX) > end
 }
 
-/// Whether a fault may have delayed this operation more than the others. The effects of an outage
-/// last beyond its end.
+/// Whether a fault may have delayed this operation more than the later ones. The effects of an
+/// outage last beyond its end.
 fn may_delay(fault: &Span, timing: &Timing, load_end: SimTime) -> bool {
-    let Some(onset) = fault.onset().filter(|onset| *onset <= timing.ended) else { return false };
+    if fault.onset().is_none_or(|onset| timing.ended < onset) {
+        return false;
+    }
     let until = fault.until(SimTime::MAX);
-    let is_permanent = onset == SimTime::ZERO && until >= load_end;
-    fault.kind.causes_outage() || (!is_permanent && timing.due < until)
+    fault.kind.causes_outage() || (timing.due < until && until < load_end)
 }
 
 /// A client has settled once it has succeeded and emptied its queue. If it begins only after the

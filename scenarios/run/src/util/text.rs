@@ -79,22 +79,19 @@ pub fn seconds(time_ns: u64) -> String {
 /// because logs and appended values change there.
 #[must_use]
 pub fn abridge(text: &str, room: usize) -> String {
-    let count = text.chars().count();
-    if count <= room {
+    // Only the two ends are read, because a value may have megabytes.
+    let head: Vec<char> = text.chars().take(room + 1).collect();
+    if head.len() <= room {
         return text.to_owned();
     }
-    let tail = room / 3;
-    let letters: Vec<char> = text.chars().collect();
+    let tail: Vec<char> = text.chars().rev().take(room / 3 + 1).collect();
     // A part of a number would read as another number.
-    let splits_number = |at: &usize| {
-        letters
-            .get(at.wrapping_sub(1)..=*at)
-            .is_some_and(|pair| pair.iter().all(char::is_ascii_digit))
+    let length_of = |letters: &[char], most: usize| {
+        let splits_number = |at: &usize| letters[at - 1..=*at].iter().all(char::is_ascii_digit);
+        (1..=most).rfind(|at| !splits_number(at)).unwrap_or(most)
     };
-    let (head_end, tail_start) = (room.saturating_sub(tail + 5), count - tail);
-    let head_end = (1..=head_end).rfind(|at| !splits_number(at)).unwrap_or(head_end);
-    let tail_start = (tail_start..count).find(|at| !splits_number(at)).unwrap_or(tail_start);
-    let [head, tail] = [&letters[..head_end], &letters[tail_start..]].map(String::from_iter);
+    let head = String::from_iter(&head[..length_of(&head, room.saturating_sub(room / 3 + 5))]);
+    let tail = String::from_iter(tail[..length_of(&tail, room / 3)].iter().rev());
     format!("{head} ... {tail}")
 }
 
@@ -110,23 +107,32 @@ pub fn abridge_around(text: &str, room: usize, wanted: impl Fn(&str) -> bool) ->
     keep_words(&words, room, &wanted)
 }
 
+/// A search for the new words of a longer text would take more time than its step of the run.
+const WORDS_BYTES_MAX: usize = 16 << 10;
+
+/// Like [`abridge_difference`], for a text whose words do not help.
+fn abridge_between_letters(text: &str, other: &str, room: usize) -> String {
+    let common = text.bytes().zip(other.bytes()).take_while(|(one, other)| one == other).count();
+    let before = text[..text.floor_char_boundary(common)].char_indices().rev();
+    let start = before.take(room / 4).last().map_or(0, |(at, _)| at);
+    format!("{}{}", if start > 0 { "... " } else { "" }, abridge(&text[start..], room))
+}
+
 /// Shortens `text` to about `room` characters, and keeps the part in which it differs from `other`.
 #[must_use]
 pub fn abridge_difference(text: &str, other: &str, room: usize) -> String {
     if text.len() <= room {
         return text.to_owned();
     }
+    if text.len() > WORDS_BYTES_MAX {
+        return abridge_between_letters(text, other, room);
+    }
     let words: Vec<&str> = text.split(' ').collect();
     let others: Vec<&str> = other.split(' ').collect();
     let first = words.iter().zip(&others).take_while(|(one, other)| one == other).count();
     let first = first.min(words.len() - 1);
     if words[first].len() > room / 2 {
-        // Words do not help here, so cut between characters.
-        let common =
-            text.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
-        let skipped = common.saturating_sub(room / 4);
-        let rest: String = text.chars().skip(skipped).collect();
-        return format!("{}{}", if skipped > 0 { "... " } else { "" }, abridge(&rest, room));
+        return abridge_between_letters(text, other, room);
     }
     let known: BTreeSet<&str> = others.iter().map(|word| word.trim_matches(['[', ']'])).collect();
     let is_new = |at: &usize| !known.contains(words[*at].trim_matches(['[', ']']));

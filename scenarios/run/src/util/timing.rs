@@ -89,6 +89,7 @@ impl Timings {
                     requests.push(timing);
                     continue;
                 }
+                HistoryEvent::Ok(ret) if service.is_failure(ret) => OperationEnd::Refused,
                 HistoryEvent::Ok(_) => OperationEnd::Succeeded,
                 HistoryEvent::Fail if !record.timed_out => OperationEnd::Refused,
                 HistoryEvent::Fail | HistoryEvent::Info => OperationEnd::Unanswered,

@@ -97,7 +97,7 @@ fn the_time_limit_ends_a_single_long_run() {
     let end = json!({ "heal_at": "10000h", "settle": "1s" });
     let crash = json!({ "every": { "period": "100ms" }, "select": "n1", "for": "10ms" });
     lab.scenario("long.json", "tiny", json!({ "end": end, "faults": [{ "crash": crash }] }));
-    let said = lab.run("sweep long.json --seeds 1 --for 100ms --out out");
+    let said = lab.run("sweep long.json --seeds 1 --for 2s --out out");
     assert!(said.stderr.contains("long seed 0: the run was interrupted at "), "{said:?}");
     assert!(said.stdout.contains("1 of 1 seeds did not run"), "{said:?}");
     assert_eq!(lab.read_json("out/summary.json")["seeds"], 0);

@@ -266,3 +266,17 @@ fn a_bug_at_one_point_does_not_excuse_another() {
         run(folder.path(), &format!("sweep calm.json --seeds 1 --vary params.bug={bugs}"), 100);
     }
 }
+
+#[test]
+fn a_lower_bound_keeps_its_mark_in_the_page_and_the_plots() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = r#"{ "protocol": "kv", "nodes": 3, "measures": ["latency_p99"],
+        "workloads": [{ "kv": { "rate": "20/s", "timeout": "500ms" } }],
+        "faults": [{ "crash": { "at": "2s", "for": "3s", "select": "all" } }],
+        "end": { "heal_at": "6s" } }"#;
+    fs::write(folder.path().join("kv.json"), scenario).unwrap();
+    run(folder.path(), "sweep kv.json --seeds 3 --out out", 0);
+    run(folder.path(), "report out --plots plots", 0);
+    assert!(read(folder.path(), "out/index.html").contains("<td>\u{2265} "));
+    assert!(read(folder.path(), "plots/latency-p99.csv").contains("median \u{2265} "));
+}
