@@ -361,10 +361,8 @@ fn files_under<F: FileSystem, J: JobSet>(
     world.project(FILES, MapReduce::files, |files| F::collect_files(files, prefix))
 }
 
-thread_local! {
-    /// No task writes to this memo, so the comparison stays independent.
-    static SEQUENTIAL_RESULTS: RefCell<Memo<Vec<Content>>> = const { Memo::new() };
-}
+/// No task writes to this memo, so the comparison stays independent.
+static SEQUENTIAL_RESULTS: Memo<Vec<Content>> = Memo::new();
 
 /// Returns `None` if a command fails. A worker then makes the same call, which ends the run.
 fn expected_run<F: FileSystem, J: JobSet>(
@@ -380,7 +378,7 @@ fn expected_run<F: FileSystem, J: JobSet>(
         let job = J::jobs().into_iter().find(|own| own.name() == spec.run)?;
         let key = MemoKey::new(TypeId::of::<J>(), spec, &inputs);
         let compute = || Ok(Computation::new(&*job, spec).run_sequentially(inputs));
-        let (contents, effects) = Memo::recall(&SEQUENTIAL_RESULTS, key, compute).ok()?;
+        let (contents, effects) = SEQUENTIAL_RESULTS.recall(key, compute).ok()?;
         (contents, effects.counters)
     };
     let file = |(reduce, content)| ExpectedFile { reduce, name: final_name(spec, reduce), content };

@@ -1,14 +1,13 @@
 //! Remembers the results of a job's functions, for later attempts and later seeds.
 //!
 //! The seeds of a sweep usually have the same input, and computing its tasks costs more than
-//! simulating the cluster. No run depends on this file: a result is used again only if it has drawn
-//! no random number, and a second computation has confirmed it. A job that is not deterministic
-//! therefore still shows its differences.
+//! simulating the cluster. The functions must be deterministic, so no run of a correct job depends
+//! on this file. To reveal one that is not, a result is computed several times at first, and then
+//! again at ever longer intervals. After any difference, it is never used again.
 
 use std::any::TypeId;
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::thread::LocalKey;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use seedbed_services::jobs::JobSpec;
 use seedbed_sim::codec;
@@ -17,10 +16,14 @@ use serde::Serialize;
 use crate::compute::TaskError;
 use crate::jobs::SideEffects;
 
-/// The inputs that one memo keeps. It forgets all of them when it is full.
-const BYTES_MAX: usize = 4 << 20;
-/// An estimate of the memory that even the smallest entry needs.
-const ENTRY_BYTES: usize = 256;
+/// The memory of one memo. It forgets everything when it is full.
+const BYTES_MAX: usize = 32 << 20;
+/// An entry needs about this many times the bytes of its input.
+const EXPANSION: usize = 4;
+/// It also needs about this much for each reduce task.
+const PARTITION_BYTES: usize = 256;
+/// The uses of a result that always compute it.
+const FIRST_USES: u64 = 4;
 
 /// Everything on which a result may depend.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -28,72 +31,84 @@ pub(crate) struct MemoKey {
     /// The type of the [`JobSet`](crate::JobSet). Two sets may use the same name.
     jobs: TypeId,
     encoded: Vec<u8>,
+    /// An estimate of the memory of its entry.
+    bytes: usize,
 }
 
 impl MemoKey {
     /// Returns `None` for an input that is too large to keep.
     pub(crate) fn new(jobs: TypeId, spec: &JobSpec, input: &impl Serialize) -> Option<MemoKey> {
         let all = (&spec.run, &spec.argument, spec.reduces, input);
-        let fits = codec::size_of(&all) <= BYTES_MAX as u64;
-        fits.then(|| MemoKey { jobs, encoded: codec::encode(&all) })
+        let of_partitions = (spec.reduces as usize).saturating_mul(PARTITION_BYTES);
+        let of_input = (codec::size_of(&all) as usize).saturating_mul(EXPANSION);
+        let bytes = of_input.saturating_add(of_partitions);
+        (bytes <= BYTES_MAX).then(|| MemoKey { jobs, encoded: codec::encode(&all), bytes })
     }
 }
 
-enum Remembered<T> {
-    SeenOnce(T),
-    Confirmed(T),
-    Varies,
+struct MemoEntry<T> {
+    /// `None` if it has varied.
+    result: Option<(T, SideEffects)>,
+    uses: u64,
 }
 
-pub(crate) struct Memo<T> {
-    results: BTreeMap<MemoKey, Remembered<(T, SideEffects)>>,
+struct MemoContent<T> {
+    entries: BTreeMap<MemoKey, MemoEntry<T>>,
     bytes: usize,
 }
 
+pub(crate) struct Memo<T>(Mutex<MemoContent<T>>);
+
 impl<T: Clone + PartialEq> Memo<T> {
-    pub(crate) const fn new() -> RefCell<Memo<T>> {
-        RefCell::new(Memo { results: BTreeMap::new(), bytes: 0 })
+    pub(crate) const fn new() -> Memo<T> {
+        Memo(Mutex::new(MemoContent { entries: BTreeMap::new(), bytes: 0 }))
     }
 
     /// Returns the result of `compute`, and calls it only if that is not known.
     pub(crate) fn recall(
-        memo: &'static LocalKey<RefCell<Memo<T>>>,
+        &self,
         key: Option<MemoKey>,
         compute: impl FnOnce() -> Result<(T, SideEffects), TaskError>,
     ) -> Result<(T, SideEffects), TaskError> {
         let Some(key) = key else { return compute() };
-        if let Some(known) = memo.with_borrow(|memo| memo.confirmed(&key)) {
-            return Ok(known);
+        let known = self.lock().take_use(&key);
+        if let Some(result) = known {
+            return Ok(result);
         }
         let (output, effects) = compute()?;
-        if let Some(effects) = effects.without_seed() {
-            memo.with_borrow_mut(|memo| memo.add(key, (output.clone(), effects)));
-        }
+        let result = effects.without_seed().map(|effects| (output.clone(), effects));
+        self.lock().add(key, result);
         Ok((output, effects))
     }
 
-    fn confirmed(&self, key: &MemoKey) -> Option<(T, SideEffects)> {
-        match self.results.get(key)? {
-            Remembered::Confirmed(result) => Some(result.clone()),
-            Remembered::SeenOnce(_) | Remembered::Varies => None,
-        }
+    fn lock(&self) -> MutexGuard<'_, MemoContent<T>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<T: Clone + PartialEq> MemoContent<T> {
+    /// Returns `None` if this use must compute the result.
+    fn take_use(&mut self, key: &MemoKey) -> Option<(T, SideEffects)> {
+        let entry = self.entries.get_mut(key)?;
+        entry.uses += 1;
+        let is_check_due = entry.uses <= FIRST_USES || entry.uses.is_power_of_two();
+        if is_check_due { None } else { entry.result.clone() }
     }
 
-    fn add(&mut self, key: MemoKey, result: (T, SideEffects)) {
-        if let Some(known) = self.results.get_mut(&key) {
-            *known = match known {
-                Remembered::SeenOnce(first) if *first == result => Remembered::Confirmed(result),
-                _ => Remembered::Varies,
-            };
+    /// `result` is `None` if it depends on the seed.
+    fn add(&mut self, key: MemoKey, result: Option<(T, SideEffects)>) {
+        if let Some(entry) = self.entries.get_mut(&key) {
+            if entry.result != result {
+                entry.result = None;
+            }
             return;
         }
-        let bytes = key.encoded.len() + ENTRY_BYTES;
-        if self.bytes + bytes > BYTES_MAX {
-            self.results.clear();
+        if self.bytes + key.bytes > BYTES_MAX {
+            self.entries.clear();
             self.bytes = 0;
         }
-        self.bytes += bytes;
-        self.results.insert(key, Remembered::SeenOnce(result));
+        self.bytes += key.bytes;
+        self.entries.insert(key, MemoEntry { result, uses: 1 });
     }
 }
 
@@ -102,31 +117,28 @@ mod tests {
     use super::*;
     use crate::jobs::ReduceEmitter;
 
-    thread_local! {
-        static MEMO: RefCell<Memo<u32>> = const { Memo::new() };
-    }
-
-    /// How often five attempts call a function, which gets the number of its call.
-    fn count_calls(input: u8, function: fn(u32, &mut ReduceEmitter<'_>) -> u32) -> u32 {
-        let mut calls = 0;
-        for seed in 0..5 {
-            let key = MemoKey { jobs: TypeId::of::<()>(), encoded: vec![input] };
+    /// How often 20 attempts call a function, which gets the number of its call.
+    fn count_calls(function: fn(u64, &mut ReduceEmitter<'_>) -> u64) -> u64 {
+        let (memo, mut calls) = (Memo::new(), 0);
+        for seed in 0..20 {
+            let key = MemoKey { jobs: TypeId::of::<()>(), encoded: Vec::new(), bytes: 0 };
             let compute = || {
                 calls += 1;
-                let mut effects = SideEffects::with_seed(seed);
-                let emitter =
-                    &mut ReduceEmitter { text: &mut String::new(), effects: &mut effects };
+                let (mut text, mut effects) = (String::new(), SideEffects::with_seed(seed));
+                let emitter = &mut ReduceEmitter { text: &mut text, effects: &mut effects };
                 Ok((function(calls, emitter), effects))
             };
-            Memo::recall(&MEMO, Some(key), compute).unwrap();
+            memo.recall(Some(key), compute).unwrap();
         }
         calls
     }
 
     #[test]
-    fn only_a_confirmed_result_without_random_numbers_is_used_again() {
-        assert_eq!(count_calls(0, |_, _| 7), 2);
-        assert_eq!(count_calls(1, |call, _| call.min(2)), 5);
-        assert_eq!(count_calls(2, |_, emitter| emitter.random(1) as u32), 5);
+    fn a_result_is_used_again_unless_it_varies_or_is_random() {
+        // The uses 1 to 4, 8 and 16
+        assert_eq!(count_calls(|_, _| 7), 6);
+        // The uses 1 to 4, and all from 8 on
+        assert_eq!(count_calls(|call, _| call.max(4)), 17);
+        assert_eq!(count_calls(|_, emitter| emitter.random(1)), 20);
     }
 }

@@ -1,7 +1,6 @@
 //! The code that the tasks of a job run: functions in Rust, or the user's commands.
 
 use std::any::TypeId;
-use std::cell::RefCell;
 
 use seedbed_common::Content;
 use seedbed_services::jobs::JobSpec;
@@ -12,10 +11,8 @@ use crate::memo::{Memo, MemoKey};
 use crate::params::MapReduceParams;
 use crate::streaming::{STREAMING, StreamingJob};
 
-thread_local! {
-    static MAP_RESULTS: RefCell<Memo<Partitions>> = const { Memo::new() };
-    static REDUCE_RESULTS: RefCell<Memo<Content>> = const { Memo::new() };
-}
+static MAP_RESULTS: Memo<Partitions> = Memo::new();
+static REDUCE_RESULTS: Memo<Content> = Memo::new();
 
 pub(crate) enum Program<'a> {
     Functions { job: Box<dyn Job>, spec: &'a JobSpec, job_set: TypeId },
@@ -44,7 +41,7 @@ impl<'a> Program<'a> {
         match self {
             Program::Functions { job, spec, job_set } => {
                 let key = MemoKey::new(*job_set, spec, &(split, text, skipped_lines));
-                Memo::recall(&MAP_RESULTS, key, || {
+                MAP_RESULTS.recall(key, || {
                     Computation::new(&**job, spec).map(split, text, skipped_lines, seed)
                 })
             }
@@ -60,9 +57,8 @@ impl<'a> Program<'a> {
         match self {
             Program::Functions { job, spec, job_set } => {
                 let key = MemoKey::new(*job_set, spec, &partitions);
-                Memo::recall(&REDUCE_RESULTS, key, || {
-                    Computation::new(&**job, spec).reduce(partitions, seed)
-                })
+                REDUCE_RESULTS
+                    .recall(key, || Computation::new(&**job, spec).reduce(partitions, seed))
             }
             Program::Commands(job) => Ok((job.reduce(partitions)?, SideEffects::default())),
         }

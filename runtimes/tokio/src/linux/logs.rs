@@ -60,6 +60,11 @@ pub(super) fn install() -> Result<(), String> {
     Ok(())
 }
 
+/// Whether the filter ends with a pattern for the text of a line.
+pub(super) fn has_pattern() -> bool {
+    std::env::var(FILTER_VARIABLE).is_ok_and(|text| text.contains('/'))
+}
+
 /// `app[request{id=7}]=debug` becomes `app=debug`, which enables those lines and more.
 fn without_span_conditions(filter: &str) -> String {
     filter.split(['[', ']']).step_by(2).collect()

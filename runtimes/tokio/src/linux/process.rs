@@ -10,7 +10,7 @@ use std::time::Duration;
 use seedbed_linux::exits::NOT_SIMULATED;
 use seedbed_linux::machine::{ClockKind, SECOND_NS, UPTIME_AT_START_NS, WALL_CLOCK_AT_START_S};
 use seedbed_linux::stalls::{CALLS_PER_PREEMPTION, STALL_MAX, Stalls};
-use seedbed_linux::time::{Clocks, Deadline, is_cpu_clock};
+use seedbed_linux::time::{Clocks, is_cpu_clock};
 use seedbed_sim::control::LogLine;
 use seedbed_sim::runtime::{Obstacle, RunView, Runtime};
 use seedbed_sim::{Context, Node, NodeId, OpId, Rng};
@@ -293,18 +293,10 @@ impl Process {
         if self.is_frozen.get() { None } else { self.stalls.borrow_mut().grant(word, self.now()) }
     }
 
-    /// Whether a switch could let another thread of the program run. An idle thread of a pool waits
-    /// on a futex, with a timeout that outlasts any stall. Only this thread could wake it.
-    #[inline]
-    pub(super) fn has_races(&self, running: &Thread) -> bool {
-        let may_run = |other: &Thread| {
-            let is_due_soon = |at: Deadline| at.left_ns(self) <= self.stalls.borrow().max_ns;
-            other.wait.get() != Wait::Futex
-                || self.run.shares_values.get()
-                || other.deadline.get().is_none_or(is_due_soon)
-        };
-        self.thread_count() > 1
-            && self.find_thread(|other| other.number != running.number && may_run(other)).is_some()
+    /// Whether the scheduler could choose any other thread now, even a helper.
+    pub(super) fn has_ready_thread_besides(&self, running: &Thread) -> bool {
+        self.wake_io_waiters();
+        self.threads.borrow().iter().any(|other| other.number != running.number && other.is_ready())
     }
 
     /// Whether another thread could run in place of this one.

@@ -195,7 +195,8 @@ impl Thread {
         if self.is_helper.get() {
             return;
         }
-        if self.process.has_races(self) {
+        // A single thread has no races.
+        if self.process.thread_count() > 1 {
             switching::on_system_call(self, call, point);
         }
         if point == StallPoint::Before && self.process.is_halted.get() {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::protocol::{TEST_DONE, TestProgram};
 
-/// docs/reference/simulation-tests.md has the measurements.
+/// docs/speed.md has the measurements.
 const PROFILE_HINT: &str = r#"[profile.dev]
 opt-level = "z"
 

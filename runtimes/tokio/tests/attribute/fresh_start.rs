@@ -40,8 +40,9 @@ async fn memory_is_fresh() {
     assert_eq!(RUNS.fetch_add(1, Ordering::Relaxed), 0);
     mark_thread_local();
     mark_stack();
-    thread::spawn(mark_thread_local).join().unwrap();
-    thread::spawn(mark_stack).join().unwrap();
+    for mark in [mark_thread_local, mark_stack] {
+        thread::Builder::new().spawn(mark).unwrap().join().unwrap();
+    }
     unsafe { mark_words(libc::malloc(8 * HEAP_WORDS).cast(), HEAP_WORDS) };
 }
 
@@ -82,6 +83,19 @@ async fn a_change_of_a_constant_does_not_outlast_its_seed() {
         mark_words(page as _, 1);
         assert_eq!(libc::mprotect(page as _, PAGE_BYTES, libc::PROT_READ), 0);
     }
+}
+
+#[seedbed::test(seeds = 12)]
+async fn each_seed_can_open_a_linked_library() {
+    let library = unsafe { libc::dlopen(c"libc.so.6".as_ptr(), libc::RTLD_NOW) };
+    assert!(!unsafe { libc::dlsym(library, c"getpid".as_ptr()) }.is_null());
+}
+
+/// The C library opens `libgcc_s` for that, without a call of `dlopen`.
+#[seedbed::test(seeds = 12)]
+async fn each_seed_can_capture_a_backtrace_in_c() {
+    let mut frames = [ptr::null_mut(); 4];
+    assert_eq!(unsafe { libc::backtrace(frames.as_mut_ptr(), 4) }, 4);
 }
 
 /// The seeds need different numbers of threads, so some find them in the pool, and some do not.

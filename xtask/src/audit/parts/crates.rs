@@ -169,10 +169,11 @@ fn the_tokio_guides_show_tested_code() {
             assert!(tested.contains(block), "no test has this code of {path}: {block}");
         }
     }
-    let manifest = without_layout("seedbed/cli/template/tokio/manifest.toml");
-    let (_, comment) = manifest.split_once("# [profile").unwrap();
-    let profile = comment.replace("# ", "").replace("starter", "my-package");
-    for path in [reference, "runtimes/tokio/src/testing/options.rs"] {
+    let manifest = include_str!("../../../../seedbed/cli/template/tokio/manifest.toml");
+    let lines = manifest.lines().skip_while(|line| !line.starts_with("[profile"));
+    let words = lines.filter(|line| !line.starts_with('#')).flat_map(str::split_whitespace);
+    let profile = Vec::from_iter(words).join(" ").replace("starter", "my-package");
+    for path in ["docs/guides/tokio.md", "runtimes/tokio/src/testing/options.rs"] {
         assert!(without_layout(path).contains(&profile), "{path} has other profile lines");
     }
 }

@@ -20,14 +20,15 @@ use super::memory::map_anonymous;
 use super::unfiltered::{self, Phase};
 
 pub(super) const GUARD_BYTES: usize = 64 << 10;
-const DONOR_BYTES: usize = 1 << 20;
+pub(super) const DONOR_BYTES: usize = 1 << 20;
 
 /// Stacks of one class follow each other, so that they lie at the same place in every run.
 const STACKS_ADDRESS: usize = 0x2000_0000_0000;
 const CLASS_BYTES: usize = 1 << 40;
 /// Class `n` has the stacks of `2^n` bytes, and class 0 all others. That one has no pool.
 const CLASSES: usize = 32;
-const POOL_PER_CLASS_MAX: u32 = 256;
+/// A pool keeps its threads until the test ends, and many containers allow only a few thousand.
+const POOL_MAX: usize = 128;
 
 // The phases of a donor.
 const STARTING: u32 = 0;
@@ -78,13 +79,19 @@ impl PoolSizes {
         POOL.get_or_init(|| std::array::from_fn(start_class));
     }
 
-    /// Makes later pools large enough for this run, and for one that needs a few more threads.
+    /// Chooses the next pool, after a run that has ended its process. It grows if the run has
+    /// lacked donors. Any other run has wasted its pool, and the next one probably would too.
     pub(super) fn fit_to_run(&self) {
-        for (class, size) in self.0.iter().enumerate().skip(1) {
-            let taken = taken_from(class).min(POOL_PER_CLASS_MAX as usize) as u32;
-            if taken > size.load(Relaxed) {
-                size.store((taken + taken / 2).min(POOL_PER_CLASS_MAX), Relaxed);
-            }
+        let size = |class: usize| self.0[class].load(Relaxed) as usize;
+        let sizes: [usize; CLASSES] = std::array::from_fn(|class| match taken_from(class) {
+            // The next run may need a few more.
+            taken if taken > size(class) => taken + taken / 4,
+            _ => size(class),
+        });
+        let has_grown = (0..CLASSES).any(|class| sizes[class] > size(class));
+        let would_help = has_grown && sizes[0] == 0 && sizes.iter().sum::<usize>() <= POOL_MAX;
+        for (shared, size) in self.0.iter().zip(sizes) {
+            shared.store(if would_help { size as u32 } else { 0 }, Relaxed);
         }
     }
 }
@@ -158,6 +165,8 @@ impl Donor {
             libc::pthread_create(&mut handle, &attributes, sleep, std::ptr::from_ref(donor) as _)
         };
         if error != 0 {
+            // SAFETY: No thread uses the mapping.
+            unsafe { libc::munmap(start as _, len) };
             return None;
         }
         donor.phase.wait_while(STARTING);

@@ -191,6 +191,27 @@ pub(super) fn loaded_objects() -> Vec<LoadedObject> {
     all
 }
 
+/// The part of each `struct link_map` that has the library's lists of dependencies. The C library
+/// fills those when it first opens a linked library itself, as `backtrace` does.
+pub(super) fn link_maps() -> Vec<Range<usize>> {
+    /// The structure is larger in every version of the C library.
+    const BYTES: usize = 1024;
+    const RTLD_DL_LINKMAP: c_int = 2;
+    /// The position of `l_next`, in words.
+    const NEXT: usize = 3;
+    let (mut all, mut map) = (Vec::new(), std::ptr::null_mut::<c_void>());
+    // SAFETY: The call stores the executable's map, which is the first of the list.
+    unsafe {
+        let own_code = link_maps as *const c_void;
+        libc::dladdr1(own_code, &mut std::mem::zeroed(), &raw mut map, RTLD_DL_LINKMAP);
+        while !map.is_null() {
+            all.push(map as usize..map as usize + BYTES);
+            map = *map.cast::<*mut c_void>().add(NEXT);
+        }
+    }
+    all
+}
+
 /// The parts of `ranges` outside all `holes`. An empty hole splits a range.
 pub(super) fn subtract(mut ranges: Vec<Range<usize>>, holes: &[Range<usize>]) -> Vec<Range<usize>> {
     for hole in holes {

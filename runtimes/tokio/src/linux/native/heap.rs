@@ -24,7 +24,7 @@ use super::{Mode, rewind, startup_heap};
 const HEAP_ADDRESS: usize = 0x1000_0000_0000;
 const HEAP_BYTES: usize = 16 << 30;
 const PROGRAM_BYTES: usize = 15 << 30;
-/// The heap for the formatting of log lines follows that of the program. The simulator's comes last.
+/// The heap for log lines lies between that of the program and that of the simulator.
 const SIMULATOR_START: usize = HEAP_BYTES - (64 << 20);
 /// A rewind leaves this much of each heap in memory.
 const KEPT_BYTES: usize = 4 << 20;

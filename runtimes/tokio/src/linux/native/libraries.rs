@@ -44,6 +44,8 @@ unsafe fn open(name: *const c_char, flags: c_int) -> usize {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn dlopen(name: *const c_char, flags: c_int) -> *mut c_void {
+    // The dynamic linker changes lists of its own, even for a library that is loaded or missing.
+    super::rewind::rule_out();
     // SAFETY: Both functions have the contract of this one.
     unsafe {
         let Some(thread) = hosted_caller() else { return open(name, flags) as _ };

@@ -8,7 +8,12 @@
 //! | the statics of the executable and of all libraries | the saved bytes |
 //! | the thread-locals of the simulator and of the donors | the saved bytes |
 //! | the heaps of the run, and the stacks of its fibers | zeros |
+//! | the dynamic linker's record of each library | the saved bytes |
 //! | the C library's heap | untouched, because the simulator has a heap of the run |
+//!
+//! A block of that last heap must therefore never come to point into a heap of the run. The
+//! zygote's tables there are constant. The simulator's copy of the statics does change, but it
+//! never grows, and each switch writes it before it is read.
 //!
 //! A run may also change what only the kernel knows, for example by leaving a mapping or a file
 //! open, or by starting a thread. The process then ends, and the zygote forks a new one.
@@ -21,10 +26,11 @@ use std::slice;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicIsize};
 
-use super::donors::{self, GUARD_BYTES};
-use super::executable::loaded_objects;
+use super::donors::{self, DONOR_BYTES, GUARD_BYTES};
+use super::executable::{link_maps, loaded_objects};
 use super::memory::{clear, page_bytes};
 use super::{heap, startup_heap, statics};
+use crate::linux::logs;
 
 /// Most fibers stay within this part of their stack.
 const USUAL_STACK_BYTES: usize = 32 << 10;
@@ -107,8 +113,8 @@ impl Snapshot {
     /// Finds the memory to save. Call this after the start of the pool, and before the filter is
     /// installed. Returns `None` if no run of this process could be rewound.
     pub(super) fn prepare() -> Option<Snapshot> {
-        // Each boot maps its own copy of those.
-        if statics::has_large_statics() {
+        // Each boot maps its own copy of a large static, and a regular expression has a cache.
+        if statics::has_large_statics() || logs::has_pattern() {
             return None;
         }
         let above = donors::pooled().next()?.bytes_above_handle();
@@ -116,12 +122,13 @@ impl Snapshot {
         // SAFETY: The call has no preconditions.
         let own_handle = unsafe { libc::pthread_self() } as usize;
         // All threads have the same layout around their handle.
-        let blocks = objects.iter().map(|object| object.thread_locals).filter(|start| *start != 0);
-        let below = own_handle - blocks.fold(own_handle, usize::min);
+        let distances = objects.iter().map(|object| own_handle.wrapping_sub(object.thread_locals));
+        // The block of a library from `dlopen` lies in the start-up heap instead.
+        let below = distances.filter(|bytes| *bytes < DONOR_BYTES).max().unwrap_or(0);
         let of_thread = |handle: usize| SavedRange::room_for(handle - below..handle + above);
 
         let writable = objects.into_iter().flat_map(|object| object.writable);
-        let writable = writable.chain([startup_heap::used_range()]);
+        let writable = writable.chain([startup_heap::used_range()]).chain(link_maps());
         let writable = writable.filter(|range| !range.is_empty()).map(SavedRange::room_for);
         let donors = donors::pooled().map(|donor| (donor.handle(), of_thread(donor.handle())));
         Some(Snapshot {

@@ -129,6 +129,7 @@ fn filter() -> Result<BpfProgram, BackendError> {
     for &call in HARMLESS_CALLS {
         allowed.insert(call, Vec::new());
     }
+    // This replaces the entry of `mprotect`.
     for &call in SIMULATOR_CALLS {
         allowed.insert(call, vec![SeccompRule::new(vec![has_pass.clone()])?]);
     }

@@ -271,6 +271,8 @@ extern "C" fn zygote_main(count: c_int, arguments: *mut *mut c_char, _: *mut *mu
     unsafe { hide_vdso(arguments.add(count as usize + 1)) };
     // SAFETY: The call only changes a setting. Without it, each donor would map its own heap.
     unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
+    // SAFETY: As above. The simulator's large blocks would move the mappings of hosted code.
+    unsafe { libc::mallopt(libc::M_MMAP_MAX, 0) };
     let Some(pool_sizes) = PoolSizes::shared() else { return libc::EXIT_FAILURE };
     rewind::reserve_stack();
     let image = prepare_image();
@@ -360,9 +362,9 @@ fn serve_and_exit(image: Result<(), String>, pool_sizes: &PoolSizes) -> ! {
         if serve_one_job(process.as_ref().err()).is_err() {
             break libc::EXIT_FAILURE;
         }
-        pool_sizes.fit_to_run();
         // SAFETY: The job is over, and has returned no value.
         if !snapshot.is_some_and(|snapshot| unsafe { snapshot.rewind() }) {
+            pool_sizes.fit_to_run();
             break 0;
         }
     };

@@ -108,7 +108,10 @@ pub(super) fn on_system_call(thread: &Thread, number: i64, point: StallPoint) {
         if is_shrunk(thread) && process.has_rival_of(thread) {
             note(thread, || format!("preempts thread {} at `{}`", thread.id(), call()));
         }
-        thread.let_others_run();
+        // The other thread is often an idle one of tokio's blocking pool.
+        if process.has_ready_thread_besides(thread) {
+            thread.let_others_run();
+        }
     } else if has_woken_other {
         thread.let_others_run();
     }
@@ -131,7 +134,7 @@ pub(super) fn on_call(thread: &'static Thread, call: &HookedCall) {
         return;
     }
     thread.points_in_log_line.set(0);
-    if thread.process.has_races(thread) {
+    if thread.process.thread_count() > 1 {
         pass_site(thread, site);
     }
     watch_for_spinning(thread, &thread.points_in_a_row);
