@@ -1,4 +1,6 @@
-//! Measures the time and memory of a command with GNU time.
+//! Measures the time and memory of a command.
+
+use std::process::Output;
 
 use anyhow::{Context, Result, bail, ensure};
 use xshell::{Shell, cmd};
@@ -27,4 +29,17 @@ pub fn measure(shell: &Shell, command: &[&str]) -> Result<Usage> {
         bail!("unexpected line `{last_line}`")
     };
     Ok(Usage { cpu_seconds: user + system, wall_seconds, megabytes: kilobytes / 1024.0 })
+}
+
+/// The CPU seconds of a command, and its output. Unlike GNU time, perf also counts the processes
+/// for which the command does not wait, such as those that run the seeds of a tokio test.
+pub fn cpu_of_tree(shell: &Shell, command: &[&str]) -> Result<(f64, Output)> {
+    let counts = tempfile::NamedTempFile::new()?;
+    let path = counts.path();
+    let perf = cmd!(shell, "perf stat -x, -e task-clock -o {path} {command...}");
+    let output = perf.ignore_status().output()?;
+    let text = shell.read_file(path)?;
+    let line = text.lines().find(|line| line.contains(",msec,task-clock"));
+    let milliseconds = line.and_then(|line| line.split(',').next());
+    Ok((milliseconds.context("perf has written no time")?.parse::<f64>()? / 1e3, output))
 }

@@ -3,6 +3,7 @@
 mod benchmarks;
 mod builds;
 mod checkout;
+mod commands;
 mod compare;
 mod glomers;
 pub mod instructions;
@@ -27,6 +28,8 @@ pub enum SpeedTask {
     Check(instructions::CheckArgs),
     /// Measures the CPU time of traces and failure pages, against that of the plain run.
     Pages(pages::PagesArgs),
+    /// Times every command and front end, on a usual and on a large input.
+    Commands(commands::CommandsArgs),
     /// Measures seedbed beside its peers, and draws the plots of docs/speed.md.
     Plots,
     /// Measures builds from nothing.
@@ -57,6 +60,7 @@ impl SpeedTask {
             SpeedTask::Compare(args) => args.run(),
             SpeedTask::Check(args) => args.run(),
             SpeedTask::Pages(args) => args.run(),
+            SpeedTask::Commands(args) => args.run(),
             SpeedTask::Plots => plots::measure_and_draw(),
             SpeedTask::Builds(args) => args.run(),
             SpeedTask::Profiles => builds::compare_profiles(shell),
@@ -75,6 +79,7 @@ impl SpeedTask {
             Self::Browser => &[CHROMIUM, PYTHON, RUST_WASM],
             // These ask for their programs themselves, or need none.
             Self::Compare(_)
+            | Self::Commands(_)
             | Self::Check(_)
             | Self::Pages(_)
             | Self::Plots

@@ -10,6 +10,7 @@ use super::Spread;
 use super::benchmarks::{Rates, SEEDBED};
 use super::checkout::SourceTree;
 use crate::tools::{self, PERF};
+use crate::usage::cpu_of_tree;
 
 pub const MADSIM: &str = "madsim";
 const PACKAGE: &str = "examples/real/tokio/bench";
@@ -81,17 +82,11 @@ fn open_package(tree: &SourceTree) -> Result<Shell> {
     Ok(shell)
 }
 
-/// GNU time would miss the processes that run the seeds, because the test does not wait for them.
 fn cpu_seconds(shell: &Shell, program: &Path, test: &str) -> Result<f64> {
-    let counts = tempfile::NamedTempFile::new()?;
-    let path = counts.path();
-    let run = cmd!(shell, "perf stat -x, -e task-clock -o {path} {program} --exact {test}");
-    let output = run.quiet().read()?;
-    ensure!(output.contains(" 1 passed"), "`{test}` has not run:\n{output}");
-    let text = shell.read_file(path)?;
-    let line = text.lines().find(|line| line.contains(",msec,task-clock"));
-    let milliseconds = line.and_then(|line| line.split(',').next());
-    Ok(milliseconds.context("perf has written no time")?.parse::<f64>()? / 1e3)
+    let (seconds, output) = cpu_of_tree(shell, &[&program.to_string_lossy(), "--exact", test])?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    ensure!(text.contains(" 1 passed"), "`{test}` has not passed:\n{text}");
+    Ok(seconds)
 }
 
 /// The seeds per CPU second of each test. The contestants take turns, and the median counts.

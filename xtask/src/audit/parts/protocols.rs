@@ -13,7 +13,8 @@ use crate::results::{
     read_healthy_scenarios, read_json, read_records, sweep_briefly,
 };
 use crate::speed::instructions::CheckArgs;
-use crate::tools::VALGRIND;
+use crate::speed::services;
+use crate::tools::{PERF, VALGRIND};
 
 const SUBJECTS: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/src/generate"];
 const LIBRARY: &[&str] = &["sim/src", "protocols", "scenarios/run", "scenarios/library"];
@@ -31,6 +32,9 @@ pub fn units() -> Vec<Unit> {
         Unit::new("protocols/instructions", 1.0, |_| CheckArgs::default().run())
             .needs(&[VALGRIND])
             .about(&[SUBJECTS, &["checkers/src", "Cargo.toml"]].concat()),
+        Unit::new("protocols/tokio-speed", 8.0, |_| services::check_floors())
+            .needs(&[PERF])
+            .about(&["sim/src", "runtimes/linux/src", "runtimes/tokio/src"]),
     ];
     units.extend(slices(2, || Unit::new("protocols/fresh", 3.0, sweep_fresh).about(LIBRARY)));
     units.extend(slices(8, || Unit::new("protocols/library", 2.0, sweep_library).about(LIBRARY)));
