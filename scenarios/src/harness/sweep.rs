@@ -102,8 +102,17 @@ impl<'a> Sweep<'a> {
     /// Runs the sweep, and saves its results. It prints nothing, but `observer` hears what happens.
     pub fn run(&self, observer: &dyn SweepObserver) -> Result<SweepReport, CommandError> {
         // Hashing an unoptimised executable takes longer than most tests, and only files need it.
-        let writes_files = self.options.failures.is_some();
-        let build = if writes_files { self.testbed.build()? } else { Build::default() };
+        let writes_failures = self.options.failures.is_some();
+        let writes_results = writes_failures && self.options.out.is_some();
+        let build = if writes_results { self.testbed.build()? } else { Build::default() };
+        // A failure is worth its file even if the executable can no longer be read.
+        let build_of_failure = || {
+            if writes_failures {
+                self.testbed.build().unwrap_or_default()
+            } else {
+                Build::default()
+            }
+        };
 
         // 1. Try the regressions.
         let folder = self.regressions_folder();
@@ -122,7 +131,7 @@ impl<'a> Sweep<'a> {
         let runner = ReusingRunner::new(self.testbed, self.finished_run.as_deref().cloned());
         let executor = Executor {
             plan: &self.plan,
-            build: &build,
+            build: &build_of_failure,
             runner: &runner,
             options: &options,
             observer,

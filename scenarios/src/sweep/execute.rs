@@ -36,8 +36,8 @@ use crate::load::Runner;
 pub struct Executor<'a> {
     /// The units and their seeds.
     pub plan: &'a SweepPlan,
-    /// Identifies this program in the failure files.
-    pub build: &'a Build,
+    /// Identifies this program. That takes time, so only a failure calls it.
+    pub build: &'a (dyn Fn() -> Build + Sync),
     /// Makes a single run.
     pub runner: &'a dyn Runner,
     /// The threads, the limits and the folders.
@@ -221,9 +221,9 @@ pub fn run_seeds(
     options: &SweepOptions<'_>,
     observer: &dyn SweepObserver,
 ) -> io::Result<()> {
-    let build = Build::default();
     let seeds_with_series = 0;
-    let job_runner = JobRunner::new(plan, runner, &build, options, observer, seeds_with_series);
+    let job_runner =
+        JobRunner::new(plan, runner, &Build::default, options, observer, seeds_with_series);
     let state = SweepState::new(&plan.unit_infos());
     Workers::new(plan, options, observer, job_runner, state).run_all()?;
     Ok(())

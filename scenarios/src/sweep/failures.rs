@@ -98,14 +98,16 @@ impl ShortestFailures {
         folder: &OutputFolder,
         plan: &SweepPlan,
         runs: &dyn Runner,
-        build: &Build,
+        build: &dyn Fn() -> Build,
     ) -> (Vec<WrittenFailure>, Option<io::Error>) {
         let mut all = Vec::new();
         let mut first_error = None;
         for (job, report) in self.best() {
             let unit = &plan.units[job.unit];
-            let report = report
-                .map_or_else(|| self::trace_failure(runs, unit, job.seed, build).1, |known| *known);
+            let report = report.map_or_else(
+                || self::trace_failure(runs, unit, job.seed, &build()).1,
+                |known| *known,
+            );
             let path = unclaimed_path(folder, &unit.file_stem, &report.failure);
             first_error = first_error.or(write_failure(&path, &report.failure).err());
             all.push(WrittenFailure { path, job, report });

@@ -200,5 +200,5 @@ pub(super) fn run_plan(
     options: &SweepOptions<'_>,
     observer: &dyn SweepObserver,
 ) -> Result<SweepReport, StoreError> {
-    Executor { plan, build, runner, options, observer }.execute(header)
+    Executor { plan, build: &|| build.clone(), runner, options, observer }.execute(header)
 }

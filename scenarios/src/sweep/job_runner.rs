@@ -53,7 +53,7 @@ pub(super) struct FinishedRun {
 pub(super) struct JobRunner<'a> {
     plan: &'a SweepPlan,
     runner: &'a dyn Runner,
-    build: &'a Build,
+    build: &'a (dyn Fn() -> Build + Sync),
     options: &'a SweepOptions<'a>,
     observer: &'a dyn SweepObserver,
     /// The first seeds of each unit record time series, for the plots. This is their number.
@@ -68,7 +68,7 @@ impl<'a> JobRunner<'a> {
     pub(super) fn new(
         plan: &'a SweepPlan,
         runner: &'a dyn Runner,
-        build: &'a Build,
+        build: &'a (dyn Fn() -> Build + Sync),
         options: &'a SweepOptions<'a>,
         observer: &'a dyn SweepObserver,
         seeds_with_series: u64,
@@ -122,7 +122,7 @@ impl<'a> JobRunner<'a> {
         if needs_failure_file(unit, &run.record) {
             self.announce(unit, &run.record);
             self.repeat_failure(job, &mut run, watchdog);
-        } else if self.is_in_sample(job, !programs.is_empty()) {
+        } else if self.is_in_sample(job, run.record.events, !programs.is_empty()) {
             self.repeat_sample(job, &mut run, &run_options, watchdog);
         }
         JobEnd::Finished(run)
@@ -152,7 +152,7 @@ impl<'a> JobRunner<'a> {
     fn repeat_failure(&self, job: Job, run: &mut FinishedRun, watchdog: &Watchdog<'_>) {
         watchdog.restart_timeout(job);
         let unit = &self.plan.units[job.unit];
-        let (second, report) = trace_failure(self.runner, unit, job.seed, self.build);
+        let (second, report) = trace_failure(self.runner, unit, job.seed, &(self.build)());
         run.failure = Some(Box::new(report));
         if second.record.digest != run.record.digest {
             run.mismatch = Some(self.locate_mismatch(job, run.record.digest, &second, watchdog));
@@ -160,8 +160,11 @@ impl<'a> JobRunner<'a> {
     }
 
     /// Whether a run is repeated although it has not failed.
-    fn is_in_sample(&self, job: Job, has_programs: bool) -> bool {
-        if job.position < self.options.repeated_seeds {
+    fn is_in_sample(&self, job: Job, events: u64, has_programs: bool) -> bool {
+        /// Any event may reveal a difference, so one long run is as good as several short ones.
+        const REPEATED_EVENTS: u64 = 50_000;
+        let is_needed = job.position.saturating_mul(events) < REPEATED_EVENTS;
+        if job.position < self.options.repeated_seeds && is_needed {
             return true;
         }
         // External programs may use randomness that seedbed cannot intercept, so each unit with one

@@ -26,6 +26,7 @@ pub struct SweepOptions<'a> {
     /// Adds series to all rows. Without it, only a sample of the rows in `out` has them.
     pub series: Option<SeriesOptions>,
     /// This many seeds of each unit run twice, even if they pass, and must give the same digest.
+    /// Of very long runs, fewer do.
     pub repeated_seeds: u64,
     /// Keeps the digest of every run for the report.
     pub keeps_digests: bool,

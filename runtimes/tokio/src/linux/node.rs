@@ -297,7 +297,13 @@ impl<P: Program> Instance<P> {
             testing::begin_step(self.process, ctx, self.is_stopping.get());
         }
         let mut ending = self.process.take_ending();
-        while ending.is_none() && self.process.run_one_thread() {
+        let needs_kernel = || {
+            self.process.is_traced()
+                || self.process.has_ended()
+                || testing::has_changes(self.process)
+                || !self.outputs.is_empty()
+        };
+        while ending.is_none() && self.process.run_turns(needs_kernel) {
             if self.process.is_traced() {
                 for line in self.process.take_lines() {
                     ctx.log(line.level, || line.text);

@@ -326,17 +326,34 @@ impl Process {
         }
     }
 
-    /// Runs one of the ready threads until it waits. Returns false if all threads wait.
+    /// Gives turns to the ready threads, until one ends or `needs_kernel` holds. Returns false if
+    /// all threads wait instead. The statics of this process stay in place between the turns.
     #[inline(always)]
-    pub(super) fn run_one_thread(&'static self) -> bool {
-        self.wake_io_waiters();
-        let next = self.pick_ready_thread().or_else(|| self.schedule.borrow_mut().end_preemption());
-        let Some(thread) = next else { return false };
-        if thread.resume() {
+    pub(super) fn run_turns(&'static self, needs_kernel: impl Fn() -> bool) -> bool {
+        let Some(mut thread) = self.next_thread() else { return false };
+        let mut has_ended = false;
+        let may_have_more = self.statics.during(
+            #[inline(always)]
+            || loop {
+                has_ended = thread.resume();
+                self.flush_mappings();
+                if has_ended || needs_kernel() {
+                    return true;
+                }
+                let Some(next) = self.next_thread() else { return false };
+                thread = next;
+            },
+        );
+        if has_ended {
             self.remove_thread(thread);
         }
-        self.flush_mappings();
-        true
+        may_have_more
+    }
+
+    #[inline(always)]
+    fn next_thread(&self) -> Option<&'static Thread> {
+        self.wake_io_waiters();
+        self.pick_ready_thread().or_else(|| self.schedule.borrow_mut().end_preemption())
     }
 
     /// Ends the stalls of a host that has just crashed or paused. A stalled thread may hold a lock
@@ -348,7 +365,7 @@ impl Process {
         while ending.is_none()
             && let Some(thread) = self.pick_ready_thread()
         {
-            if thread.resume() {
+            if self.statics.during(|| thread.resume()) {
                 self.remove_thread(thread);
             }
             ending = self.take_ending();
@@ -366,6 +383,7 @@ impl Process {
 
     #[cold]
     fn remove_thread(&self, thread: &Thread) {
+        thread.free();
         self.threads.borrow_mut().retain(|other| other.number != thread.number);
         self.count_threads();
         self.wake_all(Wait::Join);
@@ -442,6 +460,14 @@ impl Process {
 
     pub(super) fn end(&self, ending: Ending) {
         self.ending.set(Some(Box::new(ending)));
+    }
+
+    #[inline]
+    pub(super) fn has_ended(&self) -> bool {
+        let ending = self.ending.take();
+        let has_ended = ending.is_some();
+        self.ending.set(ending);
+        has_ended
     }
 
     #[inline]

@@ -108,13 +108,18 @@ pub(super) fn catch_up<P: Program>(run: &Run, ctx: &mut Context<'_, P>, is_stopp
     }
 }
 
+/// Whether [`after_turn`] has anything to do.
+#[inline]
+pub(super) fn has_changes(process: &Process) -> bool {
+    // A thread holds the state only if a fault has stopped it, which ends the run.
+    let state = process.run.test.try_borrow_mut();
+    state.is_ok_and(|state| state.has_changed || !state.effects.is_empty())
+}
+
 #[inline]
 pub(super) fn after_turn<P: Program>(process: &Process, ctx: &mut Context<'_, P>) {
-    // A thread holds the state only if a fault has stopped it, which ends the run.
-    if let Ok(mut state) = process.run.test.try_borrow_mut()
-        && (state.has_changed || !state.effects.is_empty())
-    {
-        apply_changes(process, &mut state, ctx);
+    if has_changes(process) {
+        apply_changes(process, &mut process.run.test.borrow_mut(), ctx);
     }
 }
 

@@ -162,19 +162,21 @@ impl Thread {
             || self.deadline.get().is_some_and(|at| at.is_due(self.process))
     }
 
-    /// Runs the thread until it waits. Returns true if it has ended instead.
+    /// Runs the thread until it waits. Returns true if it has ended instead. The statics of its
+    /// process must be in place.
     #[inline(always)]
     pub(super) fn resume(&self) -> bool {
         self.wait.set(Wait::Nothing);
         self.deadline.set(None);
         let mut fiber = self.fiber.take().expect("the thread is suspended");
         let has_ended = fiber.resume();
-        if has_ended {
-            fiber.free();
-        } else {
-            self.fiber.set(Some(fiber));
-        }
+        self.fiber.set(Some(fiber));
         has_ended
+    }
+
+    /// Frees the stack of a thread that has ended.
+    pub(super) fn free(&self) {
+        self.fiber.take().expect("the thread has ended").free();
     }
 
     /// The result of `gettid`.
@@ -235,7 +237,7 @@ impl Thread {
     pub(super) fn ask_for_place(&self) {
         let mut fiber = self.fiber.take().expect("the thread is suspended");
         self.is_asked_for_place.set(true);
-        fiber.resume();
+        self.process.statics.during(|| fiber.resume());
         self.fiber.set(Some(fiber));
     }
 

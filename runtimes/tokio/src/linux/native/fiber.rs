@@ -41,7 +41,6 @@ unsafe impl Stack for FiberStack {
 pub(crate) struct Fiber {
     coroutine: ManuallyDrop<Coroutine<(), (), (), FiberStack>>,
     donor: &'static Donor,
-    statics: &'static Statics,
 }
 
 impl Fiber {
@@ -62,7 +61,7 @@ impl Fiber {
             // SAFETY: This is the pointer of the running thread.
             unsafe { set_thread_pointer(simulator) };
         });
-        Some(Fiber { coroutine: ManuallyDrop::new(coroutine), donor, statics })
+        Some(Fiber { coroutine: ManuallyDrop::new(coroutine), donor })
     }
 
     /// The value of `pthread_self` in the fiber.
@@ -70,16 +69,14 @@ impl Fiber {
         self.donor.handle()
     }
 
-    /// Runs the fiber until it suspends. Returns true if its body has ended instead.
+    /// Runs the fiber until it suspends. Returns true if its body has ended instead. Its statics
+    /// must be in place.
     ///
     /// The CPU mispredicts two returns for each frame that the simulator leaves after this call.
     /// The fiber therefore changes the thread pointer itself, so that callers can inline this.
     #[inline(always)]
     pub(crate) fn resume(&mut self) -> bool {
-        self.statics.during(
-            #[inline(always)]
-            || self.coroutine.resume(()) == CoroutineResult::Return(()),
-        )
+        self.coroutine.resume(()) == CoroutineResult::Return(())
     }
 
     /// Frees the donor and the stack of a fiber whose body has ended.

@@ -341,7 +341,7 @@ impl Statics {
 
     /// Puts this copy in place of the simulator's during `work`, which must not unwind.
     #[inline(always)]
-    pub(super) fn during<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(crate) fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         let (image, simulator) = (image(), OF_SIMULATOR.get().expect("the simulator's thread"));
         // SAFETY: Each side finds its own values again when it continues.
         unsafe {
