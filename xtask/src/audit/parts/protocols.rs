@@ -33,6 +33,7 @@ pub fn units() -> Vec<Unit> {
             .needs(&[VALGRIND])
             .about(&[SUBJECTS, &["checkers/src", "Cargo.toml"]].concat()),
         Unit::new("protocols/tokio-speed", 8.0, |_| services::check_floors())
+            .on(Turn::new(4, 8))
             .needs(&[PERF])
             .about(&["sim/src", "runtimes/linux/src", "runtimes/tokio/src"]),
     ];
