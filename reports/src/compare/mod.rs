@@ -12,7 +12,7 @@ use std::path::Path;
 use seedbed_scenarios::format::migrate;
 use seedbed_scenarios::load::Point;
 use seedbed_scenarios::run::{RunRecord, Verdict};
-use seedbed_scenarios::sweep::{Row, StoreError, peek_header, read_rows};
+use seedbed_scenarios::sweep::{PlannedScenario, Row, StoreError, peek_header, read_rows};
 use seedbed_scenarios::util::canonical;
 use serde::Serialize;
 use serde_json::json;
@@ -58,8 +58,20 @@ pub struct GroupComparison {
     pub verdicts: [BTreeMap<Verdict, u64>; 2],
     /// The common seeds whose verdict or violated property changed.
     pub changes: Vec<Change>,
+    /// The defaults that differ, because they follow other settings. They may explain a ratio.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changed_defaults: Vec<ChangedDefault>,
     /// Every quantity that occurs in either result.
     pub quantities: Vec<QuantityComparison>,
+}
+
+/// A field that both scenarios leave to its default, such as the `inputs` of a job.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ChangedDefault {
+    /// The key of the field.
+    pub field: String,
+    /// Its value in each result, in words.
+    pub values: [String; 2],
 }
 
 /// Seeds whose verdict changed in the same way.
@@ -128,6 +140,7 @@ struct SweepResults {
     /// In file order.
     keys: Vec<Key>,
     sides: BTreeMap<String, Side>,
+    scenarios: Vec<PlannedScenario>,
 }
 
 /// Compares the results of two sweeps. Each path is a folder or a `results.jsonl` file.
@@ -139,7 +152,8 @@ pub fn compare(first: &Path, second: &Path) -> Result<Comparison, StoreError> {
     let mut groups = Vec::new();
     for key in &first.keys {
         if let (Some(one), Some(other)) = (first.side(key), second.side(key)) {
-            groups.push(GroupComparison::of(key.clone(), one, other));
+            let changed_defaults = changed_defaults(first.defaults(key), second.defaults(key));
+            groups.push(GroupComparison::of(key.clone(), one, other, changed_defaults));
         }
     }
     let missing = |from: &SweepResults, other: &SweepResults| -> Vec<Key> {
@@ -147,6 +161,17 @@ pub fn compare(first: &Path, second: &Path) -> Result<Comparison, StoreError> {
     };
     let (only_first, only_second) = (missing(&first, &second), missing(&second, &first));
     Ok(Comparison { groups, only_first, only_second })
+}
+
+fn changed_defaults(
+    first: &[(String, String)],
+    second: &[(String, String)],
+) -> Vec<ChangedDefault> {
+    let change = |(field, one): &(String, String)| {
+        let (_, other) = second.iter().find(|(key, other)| key == field && other != one)?;
+        Some(ChangedDefault { field: field.clone(), values: [one.clone(), other.clone()] })
+    };
+    first.iter().filter_map(change).collect()
 }
 
 impl Comparison {
@@ -163,8 +188,10 @@ impl SweepResults {
     fn read(path: &Path) -> Result<SweepResults, StoreError> {
         let path = if path.is_dir() { path.join("results.jsonl") } else { path.to_owned() };
         // Ignore a bad header here: `read_rows` reports it.
-        let varied = peek_header(&path).map(|header| header.varied_paths()).unwrap_or_default();
-        let mut results = SweepResults { keys: Vec::new(), sides: BTreeMap::new() };
+        let (varied, scenarios) = peek_header(&path)
+            .map(|header| (header.varied_paths(), header.scenarios))
+            .unwrap_or_default();
+        let mut results = SweepResults { keys: Vec::new(), sides: BTreeMap::new(), scenarios };
         read_rows(&path, |row| {
             results.take(row, &varied);
             Ok(())
@@ -184,6 +211,11 @@ impl SweepResults {
             Side::default()
         });
         side.take(record);
+    }
+
+    fn defaults(&self, key: &Key) -> &[(String, String)] {
+        let planned = self.scenarios.iter().find(|planned| planned.name == key.scenario);
+        planned.map_or(&[], |planned| &planned.description.defaults)
     }
 
     fn side(&self, key: &Key) -> Option<&Side> {
@@ -246,7 +278,12 @@ impl Side {
 }
 
 impl GroupComparison {
-    fn of(key: Key, one: &Side, other: &Side) -> GroupComparison {
+    fn of(
+        key: Key,
+        one: &Side,
+        other: &Side,
+        changed_defaults: Vec<ChangedDefault>,
+    ) -> GroupComparison {
         let common = one.outcomes.keys().filter(|seed| other.outcomes.contains_key(seed)).count();
         let text = key.text();
         let names: BTreeSet<&String> = one.numbers.keys().chain(other.numbers.keys()).collect();
@@ -257,6 +294,7 @@ impl GroupComparison {
         GroupComparison {
             runs: [one.outcomes.len() as u64, other.outcomes.len() as u64],
             common_seeds: common as u64,
+            changed_defaults,
             verdicts: [one.verdicts(), other.verdicts()],
             changes: changes(one, other),
             quantities: quantities.collect(),

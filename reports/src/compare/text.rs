@@ -8,7 +8,7 @@ use seedbed_scenarios::run::Verdict;
 use crate::align_columns;
 use crate::plots::format_value;
 
-use super::{Change, Comparison, GroupComparison, Key, Ratio, RunOutcome};
+use super::{Change, ChangedDefault, Comparison, GroupComparison, Key, Ratio, RunOutcome};
 
 impl fmt::Display for Comparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -59,6 +59,12 @@ fn describe(group: &GroupComparison) -> String {
         common => format!("{first} and {second} seeds, {common} in common"),
     };
     let mut text = format!("{}: {seeds}\n", name_of(&group.key));
+    for ChangedDefault { field, values: [one, other] } in &group.changed_defaults {
+        let _ = writeln!(text, "  warning: the default `{field}` differs: {one} -> {other}");
+    }
+    if !group.changed_defaults.is_empty() {
+        text.push_str("  help: write it into the scenario, or use `--vary` in one sweep\n");
+    }
     let counts = [&group.verdicts[0], &group.verdicts[1]].map(|counts| {
         let told =
             counts.iter().map(|(verdict, count)| format!("{count} {}", verdict_name(*verdict)));

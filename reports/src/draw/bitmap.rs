@@ -81,6 +81,7 @@ impl BitmapSurface {
         let mut file = Vec::new();
         let mut encoder = png::Encoder::new(&mut file, self.width / 2, self.height / 2);
         encoder.set_color(png::ColorType::Rgb);
+        encoder.set_compression(png::Compression::Fast);
         encoder.set_filter(png::Filter::Up);
         encoder.set_pixel_dims(Some(png::PixelDimensions {
             xppu: DOTS_PER_METRE,

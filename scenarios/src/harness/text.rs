@@ -32,24 +32,34 @@ pub fn shell_word(text: &str) -> String {
 /// logs. Uses JSON escapes, so JSON output keeps its meaning.
 pub fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
-    let mut begins_line = true;
-    for (offset, letter) in text.char_indices() {
-        let rest = &text[offset..];
-        let is_unsafe = match letter {
-            '\n' | '\t' => false,
-            ':' => begins_line && rest.starts_with("::"),
-            '#' => rest.starts_with("##[") || rest.starts_with("##vso["),
-            '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => true,
-            _ => letter.is_control(),
+    let mut copied = 0;
+    // An export has many megabytes, so only the few bytes that may begin such a letter get a look.
+    for (offset, byte) in text.bytes().enumerate() {
+        let is_unsafe = match byte {
+            b'\n' | b'\t' => false,
+            b':' => text.as_bytes().get(offset + 1) == Some(&b':') && begins_line(text, offset),
+            b'#' => text[offset..].starts_with("##[") || text[offset..].starts_with("##vso["),
+            ..b' ' | 0x7f | 0xc0.. => text[offset..].starts_with(is_invisible),
+            _ => false,
         };
-        if is_unsafe {
+        if is_unsafe && let Some(letter) = text[offset..].chars().next() {
+            escaped += &text[copied..offset];
             escaped += &format!("\\u{:04x}", u32::from(letter));
-        } else {
-            escaped.push(letter);
+            copied = offset + letter.len_utf8();
         }
-        begins_line = letter == '\n' || (begins_line && letter.is_whitespace());
     }
-    escaped
+    escaped + &text[copied..]
+}
+
+/// Whether only spaces precede this offset in its line.
+fn begins_line(text: &str, offset: usize) -> bool {
+    let before =
+        text[..offset].trim_end_matches(|letter: char| letter != '\n' && letter.is_whitespace());
+    before.is_empty() || before.ends_with('\n')
+}
+
+fn is_invisible(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Says how to get the backtrace of a panic. Empty for other failures.

@@ -352,6 +352,17 @@ fn a_brief_crash_does_not_excuse_the_hosts_that_a_rumor_has_missed() {
 }
 
 #[test]
+fn a_host_that_is_back_counts_for_the_values_of_its_downtime() {
+    let scenario = json!({
+        "protocol": "gossip", "nodes": 10, "end": { "heal_at": "10s" }, "checks": [],
+        "params": { "anti_entropy": null, "direct_mail": true },
+        "workloads": [{ "broadcast": { "clients": 4, "rate": "10/s" } }],
+        "faults": [{ "crash": { "at": "1s", "for": "8s", "select": ["n7", "n8", "n9", "n10"] } }],
+    });
+    assert!(measure("reliability", scenario) < 0.9);
+}
+
+#[test]
 fn the_default_run_is_long_enough_for_a_named_percentile() {
     let scenario = json!({ "protocol": "kv", "network": { "loss": "2%" } });
     assert!(measure("latency_p99_ns", scenario) > 250.0 * MILLISECOND);

@@ -1,6 +1,6 @@
 //! The measures of the clients tell an outage from a start-up, and from their own patience.
 
-use seedbed_scenarios::run::{RunOptions, RunRecord};
+use seedbed_scenarios::run::{RunOptions, RunRecord, Warning};
 use serde_json::{Value, json};
 
 use super::standard_measures::load;
@@ -193,4 +193,10 @@ fn a_failed_job_is_no_success() {
     scenario["params"]["max_attempts"] = json!(1);
     let measures = run(&scenario).measures;
     assert_eq!((measures["availability"], measures["success_share"]), (0.0, 0.0));
+}
+
+#[test]
+fn a_long_first_job_is_no_slow_start() {
+    let record = run(&slow_jobs(3, &json!({ "crash": { "at": "1s", "select": [] } })));
+    assert!(!record.warnings.contains_key(&Warning::SlowStart), "{:?}", record.warnings);
 }

@@ -75,7 +75,8 @@ const PROGRAM_ROWS: &[CommandRow] = &[
     row(
         "grade, Python",
         PASS,
-        "$S grade A --lab raft --program $E/../labs/solutions/python/raft.py \
+        "$S new --lab raft --language python lab && cd lab && \
+         cp $E/../labs/solutions/python/*.py . && $S grade A --lab raft --program ./raft.py \
                                 --seeds $N -j1",
     ),
     row(

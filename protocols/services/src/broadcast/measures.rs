@@ -37,11 +37,11 @@ struct ValueProgress {
     begun: SimTime,
     /// The latest delivery by a second or later host that is not `interrupted`.
     last: Option<SimTime>,
-    /// The hosts that were up at the first delivery.
+    /// The members at the first delivery.
     hosts: HostSet,
     /// The subset of `hosts` that has delivered the value.
     reached: HostSet,
-    /// The hosts that crashed without the value. Their downtime is not a time of the protocol.
+    /// The hosts that were down without the value. Their downtime is not a time of the protocol.
     interrupted: HostSet,
 }
 
@@ -115,12 +115,20 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         let Observation::Delivered { host, item } = seen else { return };
         let now = world.now();
         let spread = self.values.entry(**item).or_insert_with(|| {
-            let mut hosts = HostSet::default();
-            for (host, _) in world.nodes() {
+            let (mut hosts, mut interrupted) = (HostSet::default(), HostSet::default());
+            for &host in world.members() {
                 hosts.insert(host);
+                if world.node(host).is_none() {
+                    interrupted.insert(host);
+                }
             }
-            let (reached, interrupted) = (HostSet::default(), HostSet::default());
-            ValueProgress { begun: now, last: None, hosts, reached, interrupted }
+            ValueProgress {
+                begun: now,
+                last: None,
+                hosts,
+                reached: HostSet::default(),
+                interrupted,
+            }
         });
         let is_news = spread.hosts.contains(*host) && spread.reached.insert(*host);
         if is_news && spread.reached.count() > 1 && !spread.interrupted.contains(*host) {

@@ -416,6 +416,8 @@ impl Demand {
         let first_due = self.timings.iter().map(|timing| timing.due).min()?;
         let started =
             self.start_up.end.filter(|end| first_due.saturating_add(BACKLOG_MAX) < *end)?;
+        // A first operation that takes its usual long time has lowered nothing.
+        self.availability().filter(|share| *share < 1.0)?;
         Some(format!(
             "no operation succeeded in the first {}; that lowers `availability`, but rates and \
              latencies leave it out",

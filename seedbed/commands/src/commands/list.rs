@@ -1,10 +1,13 @@
 //! `list`: protocols, scenarios, checks, faults and so on, with a line about each.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use clap::{Args, ValueEnum};
 use seedbed_scenarios::format::names::suggest;
-use seedbed_scenarios::format::{Entry, LoadedScenario, MeasureNeed, measure_name};
+use seedbed_scenarios::format::{
+    Entry, LoadedScenario, MeasureNeed, Setting, VARIANT, measure_name,
+};
 use seedbed_scenarios::harness::OpenScenario;
 use seedbed_scenarios::load::library::ROOT;
 use seedbed_scenarios::load::reference::words::option_lines;
@@ -165,8 +168,7 @@ fn built_in(testbed: &Testbed, prefix: &str) -> Vec<Value> {
     }
     let mut items = Vec::new();
     for path in paths {
-        if let Ok(points) = testbed.open(&path, &[]).and_then(|open| open.load_each_value(&[])) {
-            let LoadedScenario { scenario, document, .. } = &points[0];
+        if let Some(LoadedScenario { scenario, document, .. }) = &load_if_runnable(testbed, &path) {
             let (name, about, is_study) =
                 (&scenario.name, &scenario.about, document.plots.is_some());
             items.push(json!({ "name": name, "about": about, "path": path, "study": is_study }));
@@ -174,6 +176,20 @@ fn built_in(testbed: &Testbed, prefix: &str) -> Vec<Value> {
     }
     items.sort_by(|one, other| text_of(one, "name").cmp(text_of(other, "name")));
     items
+}
+
+/// A built-in scenario is valid, so only the points that may choose a protocol need a look.
+fn load_if_runnable(testbed: &Testbed, path: &Path) -> Option<LoadedScenario> {
+    let file = testbed.open(path, &[]).ok()?.file;
+    let load = |settings: &[Setting]| file.load(&testbed.files, settings, &testbed.runner.catalog);
+    let loaded = load(&[]).ok()?;
+    let fields = loaded.document.varied.iter().map(|written| &written.field);
+    for field in fields.filter(|field| ["protocol", VARIANT].contains(&field.path.as_str())) {
+        for value in &field.values {
+            load(&[Setting::new(&field.path, value.clone()).ok()?]).ok()?;
+        }
+    }
+    Some(loaded)
 }
 
 /// The name and the question of each built-in study that runs a protocol at any of its points.

@@ -280,3 +280,15 @@ fn a_lower_bound_keeps_its_mark_in_the_page_and_the_plots() {
     assert!(read(folder.path(), "out/index.html").contains("<td>\u{2265} "));
     assert!(read(folder.path(), "plots/latency-p99.csv").contains("median \u{2265} "));
 }
+
+#[test]
+fn compare_names_a_default_input_that_has_followed_a_setting() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = r#"{ "protocol": "mapreduce",
+        "faults": [{ "crash": { "at": "10s", "for": "2s", "select": "n2" } }] }"#;
+    fs::write(folder.path().join("job.json"), scenario).unwrap();
+    run(folder.path(), "sweep job.json --seeds 1 --out one", 0);
+    run(folder.path(), "sweep job.json --seeds 1 --out two --set params.map_rate=5MB/s", 0);
+    assert!(run(folder.path(), "compare one two", 0).contains("the default `inputs` differs"));
+    assert!(!run(folder.path(), "compare one one", 0).contains("differs"));
+}
