@@ -32,10 +32,16 @@ pub(crate) fn masthead(subject: &str) -> Html {
     html! { header.row { b.brand { "seedbed" } span { (subject) } } }
 }
 
-/// Replaces control characters with question marks. XML 1.0 forbids them, and maud keeps them.
+/// Replaces ASCII's control characters with question marks. XML 1.0 forbids them, and maud keeps
+/// them.
 pub(crate) fn printable(html: Html) -> String {
-    let is_forbidden = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\r' | '\t');
-    html.into_string().replace(is_forbidden, "?")
+    let mut bytes = html.into_string().into_bytes();
+    for byte in &mut bytes {
+        if matches!(*byte, 0..=8 | 11 | 12 | 14..=31 | 127) {
+            *byte = b'?';
+        }
+    }
+    String::from_utf8(bytes).expect("only ASCII was replaced")
 }
 
 /// Escapes a text for XML. Control characters become question marks.

@@ -230,7 +230,7 @@ impl SweepReport {
         json["problems"] = json!(self.problems());
         json["regressions"] = json!(self.header.circumstances.regressions);
         json["campaign"] = json!(self.header.circumstances.campaign);
-        format!("{:#}\n", canonical::sorted(&json))
+        canonical::pretty(&json)
     }
 
     /// Writes `results.jsonl` with the rows of `store`, and `summary.json`.

@@ -11,6 +11,7 @@ pub struct HostSet {
 
 impl HostSet {
     /// Adds a host. Returns false if it was already in the set.
+    #[inline]
     pub fn insert(&mut self, host: NodeId) -> bool {
         let word = host.index() / 64;
         let bit = 1 << (host.index() % 64);
@@ -34,6 +35,7 @@ impl HostSet {
     }
 
     /// Whether the set contains `host`.
+    #[inline]
     pub fn contains(&self, host: NodeId) -> bool {
         let word = self.words.get(host.index() / 64).copied().unwrap_or_default();
         word & (1 << (host.index() % 64)) != 0

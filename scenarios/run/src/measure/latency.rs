@@ -174,7 +174,9 @@ impl Demand {
     /// The operations of this class that were due after the start-up.
     fn after_start_up(&self, class: OperationClass) -> Vec<Timing> {
         let counts = |timing: &&Timing| !self.start_up.includes(timing) && class.include(timing);
-        self.timings.iter().filter(counts).copied().collect()
+        let mut timings = Vec::with_capacity(self.timings.len());
+        timings.extend(self.timings.iter().filter(counts));
+        timings
     }
 
     /// The latencies of those operations.
@@ -184,16 +186,20 @@ impl Demand {
 
     /// The number of operations without an answer, if the measure is a quantile that they decide.
     pub(super) fn unanswered_in(&self, measure: ClientMeasure) -> Option<u64> {
-        let (timings, thousandths) = match measure {
-            ClientMeasure::Latency(class, thousandths) => (self.after_start_up(class), thousandths),
-            ClientMeasure::ServiceTime(thousandths) => (self.requests.clone(), thousandths),
-            _ => return None,
-        };
         let lacks_answer = |timing: &&Timing| {
             matches!(timing.ending, OperationEnd::Unanswered | OperationEnd::Unsent)
         };
-        let unanswered = timings.iter().filter(lacks_answer).count() as u64;
-        (unanswered * 1000 > timings.len() as u64 * (1000 - thousandths)).then_some(unanswered)
+        let decided = |timings: &[Timing], thousandths: u64| {
+            let unanswered = timings.iter().filter(lacks_answer).count() as u64;
+            (unanswered * 1000 > timings.len() as u64 * (1000 - thousandths)).then_some(unanswered)
+        };
+        match measure {
+            ClientMeasure::Latency(class, thousandths) => {
+                decided(&self.after_start_up(class), thousandths)
+            }
+            ClientMeasure::ServiceTime(thousandths) => decided(&self.requests, thousandths),
+            _ => None,
+        }
     }
 
     /// The requests with an unknown outcome, including those that are still in flight.

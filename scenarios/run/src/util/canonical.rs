@@ -10,7 +10,7 @@ use std::path::Path;
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
 use serde::Serialize;
-use serde_json::{Map, Value, to_string};
+use serde_json::{Map, Value, to_string, to_string_pretty};
 
 const BLOCK_BYTES: u64 = 1 << 20;
 
@@ -39,6 +39,12 @@ pub fn line(value: &Value) -> String {
     // A sweep writes a line for each seed, so it avoids the sorted copy if it can.
     let written = if is_sorted(value) { to_string(value) } else { to_string(&sorted(value)) };
     written.expect("a JSON value can be written")
+}
+
+/// The value on several lines, keys sorted.
+#[must_use]
+pub fn pretty(value: &Value) -> String {
+    to_string_pretty(&sorted(value)).expect("a JSON value can be written") + "\n"
 }
 
 /// The inverse of [`line()`].
