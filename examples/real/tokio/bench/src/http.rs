@@ -17,6 +17,7 @@ use hyper_util::service::TowerToHyperService;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
+use crate::lazy_flush::LazyFlush;
 use crate::wire::{PAUSE, TIMEOUT, TcpListener, connect};
 
 const ROUNDS_PER_CONNECTION: u32 = 10;
@@ -39,7 +40,8 @@ pub async fn serve() -> std::io::Result<()> {
         let (stream, _) = listener.accept().await?;
         stream.set_nodelay(true)?;
         let service = TowerToHyperService::new(routes.clone());
-        tokio::spawn(Builder::new().serve_connection(TokioIo::new(stream), service));
+        let stream = TokioIo::new(LazyFlush::new(stream));
+        tokio::spawn(Builder::new().serve_connection(stream, service));
     }
 }
 
@@ -75,7 +77,8 @@ pub async fn client(id: u8, server: String, rounds: u32) -> Result {
 }
 
 async fn open(server: &str) -> Result<SendRequest<Body>> {
-    let (sender, connection) = handshake(TokioIo::new(connect(server).await?)).await?;
+    let stream = TokioIo::new(LazyFlush::new(connect(server).await?));
+    let (sender, connection) = handshake(stream).await?;
     tokio::spawn(connection);
     Ok(sender)
 }

@@ -9,6 +9,7 @@ pub mod http;
 // The peers simulate no file system for `tokio::fs`.
 #[cfg(feature = "seedbed")]
 pub mod journal;
+mod lazy_flush;
 pub mod store;
 mod wire;
 
