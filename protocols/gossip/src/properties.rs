@@ -44,15 +44,15 @@ pub fn state_converged<N: GossipNode>() -> Milestone<N> {
 /// A host has caught up once it knows all values that any host knew. If none knew any, it needs
 /// the first one.
 fn catch_up<N: GossipNode>(world: &View<'_, N>) -> impl FnMut(NodeId, &N) -> bool + use<N> {
-    let mut holders: VecMap<u64, usize> = VecMap::new();
-    for value in world.nodes().flat_map(|(_, node)| node.values()) {
-        *holders.entry(value).or_default() += 1;
-    }
+    // Most hosts know the same values as another one.
+    let states: VecMap<Option<u64>, &N> =
+        world.nodes().map(|(_, node)| (node.values_digest(), node)).collect();
+    let mut held = Vec::from_iter(states.values().flat_map(|node| node.values()));
+    held.sort();
     // Nearly all values have already reached every host.
-    let hosts = world.nodes().count();
-    let rare = holders.iter().filter(|(_, count)| **count < hosts);
-    let mut wanted = Vec::from_iter(rare.map(|(value, _)| *value));
-    let mut has_data = !holders.is_empty();
+    let rare = held.chunk_by(u64::eq).filter(|copies| copies.len() < states.len());
+    let mut wanted = Vec::from_iter(rare.map(|copies| copies[0]));
+    let mut has_data = !held.is_empty();
     let mut counts: HostMap<usize> = HostMap::default();
     move |host, node| {
         if !has_data && let Some(first) = node.values().next() {

@@ -40,7 +40,9 @@ struct OpenMilestone<N: Node> {
 
 /// The hosts that have yet to catch up.
 struct Laggards<N: Node> {
-    hosts: BTreeSet<NodeId>,
+    /// Indexed by host.
+    is_behind: Vec<bool>,
+    count: usize,
     has_caught_up: CatchUp<N>,
     has_any_caught_up: bool,
 }
@@ -115,21 +117,27 @@ impl<N: Node> ConvergenceTracker<N> {
 impl<N: Node> Laggards<N> {
     fn of(milestone: &Milestone<N>, world: &View<'_, N>) -> Option<Self> {
         let has_caught_up = milestone.catch_up.as_ref()?(world);
-        let hosts = world.nodes().map(|(host, _)| host).collect();
-        Some(Laggards { hosts, has_caught_up, has_any_caught_up: false })
+        let (mut is_behind, mut count) = (Vec::new(), 0);
+        for (host, _) in world.nodes() {
+            is_behind.resize(is_behind.len().max(host.index() + 1), false);
+            is_behind[host.index()] = true;
+            count += 1;
+        }
+        Some(Laggards { is_behind, count, has_caught_up, has_any_caught_up: false })
     }
 
     /// Whether all have caught up, now that the hosts in `changed` may have.
     fn are_gone(&mut self, changed: &[NodeId], world: &View<'_, N>) -> bool {
         for host in changed {
-            if self.hosts.contains(host)
+            if self.is_behind.get(host.index()) == Some(&true)
                 && world.node(*host).is_some_and(|node| (self.has_caught_up)(*host, node))
             {
-                self.hosts.remove(host);
+                self.is_behind[host.index()] = false;
+                self.count -= 1;
                 self.has_any_caught_up = true;
             }
         }
-        self.hosts.is_empty() && self.has_any_caught_up
+        self.count == 0 && self.has_any_caught_up
     }
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn tally_operations<S: Service>(
             open.insert(record.op, known.unwrap_or(variants.len()));
             if known.is_none() {
                 variants.push(variant);
-                let kind = kind_of(&encode(op), &kinds);
+                let kind = variant.map_or(OTHER_OPERATIONS, |_| kind_of(&encode(op), &kinds));
                 tallies.push(OperationTally { kind, first: record.time, ok: 0, fail: 0, info: 0 });
             }
         } else if let Some(index) = open.remove(&record.op) {

@@ -195,6 +195,7 @@ impl Demand {
         };
         match measure {
             ClientMeasure::Latency(class, thousandths) => {
+                self.timings.iter().find(lacks_answer)?;
                 decided(&self.after_start_up(class), thousandths)
             }
             ClientMeasure::ServiceTime(thousandths) => decided(&self.requests, thousandths),

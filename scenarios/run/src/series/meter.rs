@@ -40,18 +40,24 @@ struct FlowRow {
     name: &'static str,
     /// The counter of each host at the previous reading.
     before: VecMap<NodeId, u64>,
+    /// That reading itself, which lacks the hosts that were down.
+    latest: Vec<(NodeId, u64)>,
     bins: Vec<u64>,
 }
 
 impl FlowRow {
     fn read(&mut self, moved: Vec<(NodeId, u64)>) {
+        if moved == self.latest {
+            return self.bins.push(0);
+        }
         let mut sum = 0;
-        for (host, now) in moved {
+        for &(host, now) in &moved {
             let before = self.before.insert(host, now).unwrap_or(0);
             // A host's counter resets to zero when the host restarts.
             sum += now.checked_sub(before).unwrap_or(now);
         }
         self.bins.push(sum);
+        self.latest = moved;
     }
 }
 
@@ -160,8 +166,12 @@ impl Meter {
     fn read(&mut self, run: &dyn AnyRun) {
         let counts = run.kernel().counts();
         for (index, now) in numbers_of(counts).enumerate() {
-            self.rows[index].push(now - self.before[index]);
-            self.before[index] = now;
+            let before = std::mem::replace(&mut self.before[index], now);
+            if now != before {
+                // Most bins are empty, so a row grows only when it has something to count.
+                self.rows[index].resize(self.bins.closed, 0);
+                self.rows[index].push(now - before);
+            }
         }
         for (row, (_, moved)) in self.flows.iter_mut().zip(run.flows()) {
             row.read(moved);

@@ -44,7 +44,9 @@ pub fn line(value: &Value) -> String {
 /// The value on several lines, keys sorted.
 #[must_use]
 pub fn pretty(value: &Value) -> String {
-    to_string_pretty(&sorted(value)).expect("a JSON value can be written") + "\n"
+    let written =
+        if is_sorted(value) { to_string_pretty(value) } else { to_string_pretty(&sorted(value)) };
+    written.expect("a JSON value can be written") + "\n"
 }
 
 /// The inverse of [`line()`].
