@@ -197,6 +197,8 @@ fn a_failed_job_is_no_success() {
 
 #[test]
 fn a_long_first_job_is_no_slow_start() {
-    let record = run(&slow_jobs(3, &json!({ "crash": { "at": "1s", "select": [] } })));
+    let mut scenario = slow_jobs(3, &Value::Null);
+    scenario["faults"] = json!([]);
+    let record = run(&scenario);
     assert!(!record.warnings.contains_key(&Warning::SlowStart), "{:?}", record.warnings);
 }

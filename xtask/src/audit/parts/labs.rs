@@ -19,7 +19,7 @@ pub fn units() -> Vec<Unit> {
         python("labs/python-raft", check_python_raft, 1),
         python("labs/python-kv", |run| check_python(run, "kv", "./store.py"), 6),
         python("labs/python-mistakes", grade_python_mistakes, 3),
-        Unit::new("labs/go", 2.0, check_go).on(Turn::new(4, 8)).needs(&[GO]),
+        Unit::new("labs/go", 2.0, check_go).on(Turn::new(2, 8)).needs(&[GO]),
     ];
     units.into_iter().map(|unit| unit.about(&["labs", "seedbed/grader"])).collect()
 }
