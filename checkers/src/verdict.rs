@@ -159,6 +159,15 @@ impl Explanation {
         }
         Explanation { clause: clause.to_owned(), summary, operations }
     }
+
+    /// Marks the cited operation whose result is impossible.
+    #[must_use]
+    pub fn blaming(mut self, culprit: Option<OperationId>) -> Explanation {
+        for evidence in &mut self.operations {
+            evidence.is_culprit = Some(evidence.id) == culprit;
+        }
+        self
+    }
 }
 
 impl fmt::Display for Explanation {
@@ -185,6 +194,9 @@ pub struct Evidence {
     /// `line` without the interval, for histories that have no timestamps.
     #[serde(skip)]
     pub untimed_line: String,
+    /// Whether this is the operation whose result is impossible. Not all checkers single one out.
+    #[serde(skip)]
+    pub is_culprit: bool,
 }
 
 impl Evidence {
@@ -196,6 +208,7 @@ impl Evidence {
             line: format!("{label}{operation}{note}"),
             invocation: Some((operation.process, operation.invoked_ns)),
             untimed_line: format!("{label}{}{note}", operation.untimed()),
+            is_culprit: false,
         }
     }
 }

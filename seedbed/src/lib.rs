@@ -123,6 +123,7 @@
 //! | `tokio` | the attribute [`test`](macro@test) and the module [`tokio`] |
 //! | `programs` | also the module [`programs`], with which a test starts a real server |
 //! | `compose` | also the services of a Compose file |
+//! | `proptest` | `tokio`, and `tokio::draw`, which takes inputs from the strategies of proptest |
 //! | `pages` | a failed test writes its page, in place of a trace for `seedbed report` |
 //! | `library` | the built-in scenarios, which [`sweep`] then finds by name |
 //! | `cli` | `pages`, `library`, and the function [`main`] with the commands and the plots |
@@ -147,6 +148,8 @@
 
 #[cfg(feature = "cli")]
 mod cli;
+#[cfg(feature = "proptest")]
+mod inputs;
 #[doc(hidden)]
 pub mod internal;
 pub mod prelude;

@@ -22,5 +22,8 @@
 #[doc(inline)]
 pub use seedbed_tokio::{
     Client, CrashLoss, CrashMoment, Error, Fault, History, HostChange, Hosts, InjectedFault,
-    Invocation, RandomFaults, Result, Sim, always, sometimes,
+    Invocation, RandomFaults, RandomKind, Result, Sim, always, sometimes,
 };
+
+#[cfg(feature = "proptest")]
+pub use crate::inputs::draw;

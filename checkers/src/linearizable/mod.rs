@@ -214,5 +214,6 @@ fn explanation(history: &dyn AnyHistory, violation: &Violation, summary: String)
             Evidence::new(history, id, "", note)
         })
         .collect();
-    Explanation { clause: NAME.to_owned(), summary, operations }
+    let blocked = violation.prefixes.first().map(|prefix| prefix.blocked);
+    Explanation { clause: NAME.to_owned(), summary, operations }.blaming(blocked)
 }

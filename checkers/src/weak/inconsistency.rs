@@ -85,7 +85,14 @@ impl Describer<'_> {
         };
         numbers.sort_unstable();
         let named = numbers.iter().map(|&number| self.accesses.item(number).id);
-        Explanation::of(clause, summary, self.history, &mut named.chain(extra))
+        let culprit = match inconsistency {
+            Inconsistency::ThinAirRead(read)
+            | Inconsistency::InitialRead { read, .. }
+            | Inconsistency::Overwritten { read, .. }
+            | Inconsistency::OwnWriteMissed { read, .. } => Some(self.accesses.item(*read).id),
+            Inconsistency::Cycle(_) | Inconsistency::OwnWritesSwapped { .. } => None,
+        };
+        Explanation::of(clause, summary, self.history, &mut named.chain(extra)).blaming(culprit)
     }
 
     fn unfounded(&self, read: AccessId, extra: &mut Vec<OperationId>) -> String {

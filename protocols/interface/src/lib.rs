@@ -45,5 +45,8 @@ pub use protocol::{
 };
 pub use random_kind::RandomKind;
 pub use snapshot::{ClientValue, Part, PartKey, Snapshot};
-pub use test_commands::{KEPT_FAULTS_PARAM, KEPT_SWITCHES_PARAM, SWITCH_GROUPS, TestDefinition};
+pub use test_commands::{
+    CHOICE_SEED_PARAM, COMPLICATE, INPUT_STEPS_PARAM, KEPT_FAULTS_PARAM, KEPT_SWITCHES_PARAM,
+    SIMPLIFY, SWITCH_GROUPS, TestDefinition,
+};
 pub use tolerance::{ClockTolerance, FaultClass, Tolerance};

@@ -17,6 +17,18 @@ pub const KEPT_SWITCHES_PARAM: &str = "kept_switches";
 /// switch survives the removal of others.
 pub const SWITCH_GROUPS: u32 = 1024;
 
+/// The field of a test's `params` with the seed of its faults and inputs, if that differs from the
+/// seed of the run. Shrinking sets it, to try the same faults with another timing.
+pub const CHOICE_SEED_PARAM: &str = "choice_seed";
+
+/// The field of a test's `params` with one text for each value that it draws. Each letter is a step
+/// of proptest's shrinking: [`SIMPLIFY`] or [`COMPLICATE`].
+pub const INPUT_STEPS_PARAM: &str = "input_steps";
+/// The step that follows a failing run.
+pub const SIMPLIFY: char = 's';
+/// The step that follows a passing run.
+pub const COMPLICATE: char = 'c';
+
 /// A `#[seedbed::test]`, as its runtime describes it to the test harness.
 pub struct TestDefinition {
     /// The protocol, which all tests share.

@@ -13,6 +13,7 @@ use serde::Serialize;
 #[cfg(has_runtime)]
 pub use crate::linux::HARMLESS_CALLS;
 pub use crate::testing::assertions::{fail_always, note_sometimes};
+pub use crate::testing::inputs::{InputRequest, ShrinkStep, next_input, report_input};
 pub use crate::testing::protocol::{BodyOutput, install_body};
 pub use crate::testing::state::TestPackage;
 use crate::{Packet, Program, platform};

@@ -77,7 +77,7 @@ mod shard;
 mod significance;
 mod spread;
 mod state;
-mod stopwatch;
+pub(crate) mod stopwatch;
 mod store;
 mod summary;
 mod tally;

@@ -36,6 +36,11 @@ pub trait SweepObserver: Sync {
         let _ = entry;
     }
 
+    /// The most workers that may begin a run now. The others wait until it is higher.
+    fn jobs_now(&self) -> usize {
+        usize::MAX
+    }
+
     /// Called after each run.
     fn finished(&self, progress: Progress);
 

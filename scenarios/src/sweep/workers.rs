@@ -17,8 +17,9 @@
 //! run.
 
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::{self, Scope, ScopedJoinHandle};
+use std::time::Duration;
 
 use super::job_runner::{FinishedRun, JobEnd, JobRunner};
 use super::observer::{Progress, SweepObserver};
@@ -31,6 +32,9 @@ use super::turns::Turns;
 use super::watchdog::Watchdog;
 use crate::util::threads::STACK_BYTES;
 
+/// A worker without a core asks the observer this often.
+const CORE_POLL: Duration = Duration::from_millis(50);
+
 /// The threads of a sweep, and all that they share.
 pub(super) struct Workers<'a> {
     plan: &'a SweepPlan,
@@ -42,6 +46,19 @@ pub(super) struct Workers<'a> {
     turns: Mutex<Turns>,
     /// The results so far.
     state: Mutex<SweepState>,
+    /// Whether a worker has found nothing more to do, and the signal of that for those that wait.
+    end: (Mutex<bool>, Condvar),
+}
+
+/// Releases the waiting workers when its own ends, even by a panic.
+struct EndSignal<'a>(&'a (Mutex<bool>, Condvar));
+
+impl Drop for EndSignal<'_> {
+    fn drop(&mut self) {
+        let (is_over, signal) = self.0;
+        *is_over.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        signal.notify_all();
+    }
 }
 
 impl<'a> Workers<'a> {
@@ -61,6 +78,7 @@ impl<'a> Workers<'a> {
             watchdog: Watchdog::new(plan, options, observer),
             turns: Mutex::new(Turns::new(plan, options.limit.has_length())),
             state: Mutex::new(state),
+            end: Default::default(),
         }
     }
 
@@ -81,7 +99,8 @@ impl<'a> Workers<'a> {
         let mut workers = Vec::new();
         for number in 1..=self.thread_count() {
             let builder = thread::Builder::new().name(format!("worker {number}"));
-            workers.push(builder.stack_size(STACK_BYTES).spawn_scoped(scope, || self.work())?);
+            let work = move || self.work(number);
+            workers.push(builder.stack_size(STACK_BYTES).spawn_scoped(scope, work)?);
         }
 
         // A panic is passed on only after all workers have ended, because until then they need
@@ -100,8 +119,9 @@ impl<'a> Workers<'a> {
     }
 
     /// The loop of one worker.
-    fn work(&self) {
-        while !self.must_end() {
+    fn work(&self, number: u64) {
+        let _announces_end = EndSignal(&self.end);
+        while self.await_core(number) && !self.must_end() {
             let Some(job) = self.turns().next(self.plan) else { return };
             // An earlier command may have made this run. It takes no time, so its turn costs none.
             if self.state().settled.contains(&job) {
@@ -124,6 +144,19 @@ impl<'a> Workers<'a> {
             // Under a time limit, the next turn goes to the unit that has used the least time.
             self.turns().finish(job, stopwatch.seconds());
         }
+    }
+
+    /// Waits until the observer allows this many workers. Returns false if the sweep ends first.
+    fn await_core(&self, number: u64) -> bool {
+        while number > self.observer.jobs_now() as u64 {
+            let (is_over, signal) = &self.end;
+            let guard = is_over.lock().unwrap_or_else(PoisonError::into_inner);
+            let waited = signal.wait_timeout_while(guard, CORE_POLL, |is_over| !*is_over);
+            if *waited.unwrap_or_else(PoisonError::into_inner).0 {
+                return false;
+            }
+        }
+        true
     }
 
     /// Whether no further job may begin.

@@ -4,7 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use seedbed_common::{Properties, Protocol, ProtocolInfo};
+use seedbed_scenarios::failure::explain::explain;
 use seedbed_scenarios::format::load_text;
+use seedbed_scenarios::load::{RegistryRunner, ScenarioLoader};
 use seedbed_scenarios::run::{RunOptions, RunOutput, TraceKind, TraceLevel, Verdict};
 use seedbed_scenarios::{Registry, RunPlan};
 use seedbed_sim::{
@@ -41,6 +43,8 @@ enum SkippedSync {
     File,
     Directory,
     Recovery,
+    /// The counter goes on after an error.
+    Check,
 }
 
 const PERIOD: Duration = Duration::from_millis(100);
@@ -86,7 +90,8 @@ impl Node for Counter {
 
     fn on_timer(&mut self, ctx: &mut Context<'_, Self>, (): ()) {
         self.count += 1;
-        self.save().expect("the disk works");
+        let saved = self.save();
+        assert!(saved.is_ok() || self.skips == Some(SkippedSync::Check), "{saved:?}");
         ctx.send(ctx.me(), Announcement(self.count));
         ctx.set_timer((), PERIOD);
     }
@@ -113,14 +118,18 @@ fn invariants() -> Vec<Box<dyn Invariant<Counter>>> {
     })]
 }
 
-fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {
-    let scenario = json!({
+fn scenario(skips: Option<&str>, file_system: &str, faults: &Value) -> Value {
+    json!({
         "format_version": 2, "name": "test", "protocol": "counter", "nodes": 1,
         "boot_spread": "0",
         "params": { "skips": skips }, "faults": faults,
         "hosts": [{ "select": "all", "disk": { "latency": "20ms", "file_system": file_system } }],
         "end": { "heal_at": "5s", "settle": "5s" },
-    });
+    })
+}
+
+fn plan(skips: Option<&str>, file_system: &str, faults: &Value) -> RunPlan {
+    let scenario = scenario(skips, file_system, faults);
     let registry = Registry::new().with(seedbed_common::entry::<Counter>());
     let loaded = load_text(Path::new("test.json"), &scenario.to_string(), &[], &registry.catalog());
     let scenario = loaded.unwrap_or_else(|errors| panic!("{errors}")).scenario;
@@ -150,6 +159,33 @@ fn storm() -> Value {
 pub(super) fn traced_storm() -> RunOutput {
     let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
     plan(None, "posix", &storm()).run(0, &options)
+}
+
+/// A run in which the counter panics, because the disk refuses its write.
+pub(super) fn traced_full_disk() -> RunOutput {
+    let options = RunOptions { trace: TraceLevel::Full, ..RunOptions::default() };
+    let faults = json!([{ "disk_full": { "at": "1s", "select": "n1", "free": "0B" } }]);
+    plan(None, "posix", &faults).run(0, &options)
+}
+
+#[test]
+fn a_trace_has_the_write_that_a_full_disk_refuses() {
+    let output = traced_full_disk();
+    let failed = lines(&output).iter().filter(|line| line.what == TraceKind::WriteFailed);
+    let texts = Vec::from_iter(failed.map(|line| &line.text));
+    assert!(matches!(texts[..], [text] if text.ends_with("the disk is full")), "{texts:?}");
+}
+
+#[test]
+fn a_write_that_a_node_has_ignored_is_a_key_event() {
+    let faults = json!([
+        { "disk_full": { "at": "1s", "select": "n1", "free": "0B", "for": "1s" } },
+        { "crash": { "at": "1900ms", "select": "n1", "for": "200ms" } },
+    ]);
+    let runner = RegistryRunner::new(Registry::new().with(seedbed_common::entry::<Counter>()));
+    let unit = runner.prepare(&scenario(Some("check"), "posix", &faults), "counter").unwrap();
+    let steps = explain(&runner, &unit, 0).expect("the count falls").explanation.steps;
+    assert!(steps.iter().any(|step| step.text.contains("the disk is full")), "{steps:?}");
 }
 
 #[test]

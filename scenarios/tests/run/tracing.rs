@@ -382,7 +382,8 @@ fn the_document_names_every_line_type_and_field() {
         .find(|section| section.starts_with("Line types"))
         .expect("a section");
     let failed = traced(json!({ "params": { "calm": 5 } }));
-    let others = [failed, super::files::traced_storm(), super::transport::traced_greetings()];
+    let full = super::files::traced_full_disk();
+    let others = [failed, full, super::files::traced_storm(), super::transport::traced_greetings()];
     // Only hosted programs are woken, so the tests of the tokio runtime cover that type.
     let mut seen = BTreeMap::from([("woken".to_owned(), row(types, "woken"))]);
     for line in RAFT_RUNS.iter().chain(&others).flat_map(lines) {

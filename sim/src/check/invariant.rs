@@ -77,6 +77,23 @@ pub struct Subject {
     pub items: Vec<String>,
     /// The parts of the hosts' state that the check has read. See [`InvariantError::field`].
     pub fields: Vec<String>,
+    /// The client operation whose result a check of the history has rejected, if it names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub culprit: Option<crate::OpId>,
+    /// The cited operations of a history that a hosted program has recorded itself.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<CitedCall>,
+}
+
+/// The time in which a host has executed an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CitedCall {
+    /// The host.
+    pub host: NodeId,
+    /// The time of the invocation, in nanoseconds.
+    pub from_ns: u64,
+    /// The time of the result. `None` if there was none.
+    pub until_ns: Option<u64>,
 }
 
 impl InvariantError {

@@ -301,13 +301,12 @@ impl Contents {
             self.journal.live().take_while(|operation| operation.number < end).collect();
         let stored_len = |file| self.durable.file(file).map_or(0, super::inode::Inode::len);
         let fates = crash::fates(model, self.kind, &happened, &stored_len, draw);
-        let description = self.describe_losses(&happened, &fates);
-        let mut loss = CrashLoss { description, ..CrashLoss::default() };
+        let changes = self.list_losses(&happened, &fates);
+        let mut loss = CrashLoss { changes, ..CrashLoss::default() };
 
         let Self { cache, durable, journal, fingerprint, store, fault_state, .. } = self;
         fingerprint.entry(OperationTag::Crash);
         let may_keep_length = matches!(model, CrashModel::Reorder | CrashModel::Chosen { .. });
-        let mut has_zeros = false;
         for (operation, fate) in journal.live().zip(fates) {
             let &Operation { file, ref change, .. } = operation;
             fingerprint.word(fate);
@@ -324,13 +323,10 @@ impl Contents {
                 && durable.keep_length_of(operation, store, draw)
             {
                 fingerprint.entry(OperationTag::Truncate);
-                has_zeros = true;
+                loss.changes.has_zeros = true;
             }
             loss.operations += u64::from(fate != crash::KEPT);
             loss.bytes += (written.len() - survivors.len()) as u64;
-        }
-        if has_zeros {
-            loss.description += "; a new length survives with zeros";
         }
         // Do this only after all operations: a later one may make a directory reachable.
         durable.drop_unreachable();

@@ -100,14 +100,14 @@ impl Kernel {
     fn report_crash(&mut self, id: NodeId, loss: &CrashLoss, is_reboot: bool) {
         let host = &self.core.hosts[id.index()];
         let operations_unsynced = host.machine.disk.unsynced_operations();
-        let (operations_lost, bytes_lost) = (loss.operations, loss.bytes);
+        let operations_lost = loss.operations;
         let (tag, what) = if host.has_power {
             (tag::PROCESS_CRASH, TraceEvent::ProcessCrash { operations_unsynced })
         } else {
-            (tag::CRASH, TraceEvent::Crash { operations_lost, bytes_lost, is_reboot })
+            (tag::CRASH, TraceEvent::Crash { loss, is_reboot })
         };
         self.core.fold_fault(tag | u64::from(id.number()), operations_lost);
-        self.core.trace(Some(id), what, &loss.description);
+        self.core.trace(Some(id), what, &loss.changes);
         if operations_lost > 0 {
             self.core.reach_by_name(UNSYNCED_DATA_LOST);
         } else if operations_unsynced > 0 {

@@ -47,10 +47,11 @@ impl HostedState {
             }
             HostedEvent::Stall(text) => core.trace(Some(host), TraceEvent::Stall, &text),
             HostedEvent::Wake { .. } => schedule_peer_wake(core, &event),
-            HostedEvent::Violation { property, message } => {
+            HostedEvent::Violation { property, message, calls } => {
                 let is_new = core.violations.iter().all(|known| known.property != property);
                 if is_new && core.invariants.contains(&property) {
-                    let error = InvariantError::new(message).hosts(&[host]);
+                    let mut error = InvariantError::new(message).hosts(&[host]);
+                    error.subject.calls = calls;
                     core.violated(vec![(property, error)]);
                 }
             }
@@ -77,6 +78,15 @@ impl HostedState {
                 core.violated(vec![(ASSERTIONS, error)]);
             }
             self.assertions.insert(key, assertion);
+        }
+    }
+
+    /// A handler gets this error as the result of a call, which has no event of its own.
+    #[cold]
+    pub(super) fn trace_refused_write(&self, core: &mut Core, host: NodeId) {
+        let own = core.hosts[host.index()].machine.disk.take_refused_write();
+        if let Some(error) = own.or_else(|| self.disks.take_refused_write(host)) {
+            core.trace(Some(host), TraceEvent::WriteFailed, &error);
         }
     }
 

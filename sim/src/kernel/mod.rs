@@ -310,7 +310,8 @@ impl Kernel {
     }
 
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
-        // The lines and stalls before a panic often explain it.
+        // The errors, lines and stalls before a panic often explain it.
+        self.hosted.trace_refused_write(&mut self.core, host);
         let mut effects = self.nodes.take_effects();
         self.core.hosts[host.index()].machine.close_side_channels(&mut effects);
         for effect in effects {

@@ -50,6 +50,10 @@ impl SharedDisks {
         self.of(host).fold(0, |kinds, users| kinds | users.disk.take_change_kinds())
     }
 
+    pub(super) fn take_refused_write(&self, host: NodeId) -> Option<crate::disk::DiskError> {
+        self.of(host).find_map(|users| users.disk.take_refused_write())
+    }
+
     /// The other users may wait for a lock of a host that goes down.
     pub(super) fn wake_neighbours(&self, core: &mut Core, down: NodeId) {
         for &host in self.of(down).flat_map(|users| &users.hosts).filter(|host| **host != down) {
@@ -71,10 +75,7 @@ impl SharedDisks {
         for users in self.of(host).filter(|users| !users.survivors.contains(&host)) {
             let has_survivor = !users.survivors.is_empty();
             let more = users.disk.fail_power(model, has_survivor, &mut |bound| rng.below(bound));
-            if loss.operations > 0 && more.operations > 0 {
-                loss.description += ", ";
-            }
-            loss.description += &more.description;
+            loss.changes.extend(more.changes);
             loss.operations += more.operations;
             loss.bytes += more.bytes;
             neighbours.extend(users.hosts.difference(&users.survivors).copied());

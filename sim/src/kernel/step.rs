@@ -105,6 +105,9 @@ impl Kernel {
 
         // This call also checks the invariants, and leaves the effects in `core.effects`.
         handler(&mut *self.nodes, &mut self.core);
+        if self.core.shared.tracing {
+            self.hosted.trace_refused_write(&mut self.core, host);
+        }
 
         if self.is_plain_step(host) {
             self.apply_now(host);

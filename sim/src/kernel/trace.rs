@@ -6,6 +6,7 @@ use std::fmt::{self, Display, Write};
 
 use serde::{Deserialize, Serialize};
 
+use crate::disk::CrashLoss;
 use crate::node::logs::LogLevel;
 use crate::util::id::{NodeId, OpId};
 use crate::util::time::SimTime;
@@ -66,10 +67,8 @@ pub enum TraceEvent<'a> {
     },
     /// A host lost power, or rebooted its machine. The text names the first lost operations.
     Crash {
-        /// The number of unsynced disk operations lost.
-        operations_lost: u64,
-        /// The number of unsynced bytes lost.
-        bytes_lost: u64,
+        /// The unsynced disk operations that are lost.
+        loss: &'a CrashLoss,
         /// Whether the node called `ctx.reboot()`.
         is_reboot: bool,
     },
@@ -208,6 +207,8 @@ pub enum TraceEvent<'a> {
     Synced,
     /// A node called `ctx.note`.
     Note,
+    /// The disk refused a write, because it is full or has failed. The text is the error.
+    WriteFailed,
     /// A runtime stalled a thread of its program.
     Stall,
     /// A node wrote a log line.

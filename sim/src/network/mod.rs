@@ -177,6 +177,10 @@ impl Contacts {
         }
     }
 
+    pub(crate) fn contains(&self, one: NodeId, other: NodeId) -> bool {
+        self.0.contains(&(one, other))
+    }
+
     fn peers(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
         let pairs = self.0.range((node, NodeId::host(0))..);
         pairs.take_while(move |pair| pair.0 == node).map(|pair| pair.1)

@@ -102,6 +102,6 @@ pub(crate) enum HostedEvent {
     WatchHosts,
     SharesDisk { disk: SharedDisk, shares_power: bool },
     Stall(String),
-    Violation { property: &'static str, message: String },
+    Violation { property: &'static str, message: String, calls: Vec<crate::runtime::CitedCall> },
     Wake { host: NodeId, incarnation: u32 },
 }

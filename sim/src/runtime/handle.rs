@@ -37,7 +37,17 @@ impl<'a, 'step, N: Node> Runtime<'a, 'step, N> {
     /// Violates one of the [`invariants`](crate::runtime::RuntimeSpec::invariants), unless the run
     /// does not check it.
     pub fn violate(self, property: &'static str, message: String) {
-        let event = HostedEvent::Violation { property, message };
+        self.violate_citing(property, message, Vec::new());
+    }
+
+    /// Like [`Runtime::violate`], with the operations that contradict each other.
+    pub fn violate_citing(
+        self,
+        property: &'static str,
+        message: String,
+        calls: Vec<super::CitedCall>,
+    ) {
+        let event = HostedEvent::Violation { property, message, calls };
         self.ctx.effects().list.push(RawEffect::Hosted(Box::new(event)));
     }
 

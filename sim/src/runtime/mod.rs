@@ -27,6 +27,7 @@ mod handle;
 pub mod net;
 
 pub use self::handle::{RunView, Runtime};
+pub use crate::check::invariant::CitedCall;
 pub use crate::node::assertions::{
     ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
 };

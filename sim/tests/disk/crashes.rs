@@ -12,7 +12,7 @@ fn a_strict_crash_keeps_only_durable_state() {
     let loss = crash_strictly(&mut disk);
     assert_eq!((loss.operations, loss.bytes), (4, 8));
     let losses = "write to log, rename of log to moved, creation of new, write to new";
-    assert_eq!(loss.description, losses);
+    assert_eq!(loss.changes.to_string(), losses);
     assert_eq!(files(disk.view()), [("log", &b"durable"[..])]);
     assert_eq!(files(disk.durable()), files(disk.view()));
     assert!(!disk.complete_sync(id));
@@ -94,7 +94,7 @@ fn a_torn_crash_cuts_the_next_write_at_a_sector_boundary() {
             let len = disk.view().len("a").unwrap();
             assert_eq!((loss.operations, loss.bytes), (1, 1500 - len));
             let expected = if len == 500 { "write to a" } else { "part of a write to a" };
-            assert_eq!(loss.description, expected);
+            assert_eq!(loss.changes.to_string(), expected);
             assert!(disk.read("a").unwrap()[500..].iter().all(|byte| *byte == 2));
             len
         })

@@ -33,14 +33,20 @@ pub fn has_observation<S: TestableService>(records: &[HistoryRecord<S>]) -> bool
 
 /// The client operations that a checker cites as evidence.
 pub(crate) fn subject_of(explanation: &Explanation, records: &ClientHistory) -> Subject {
-    let cited = records.iter().filter(|record| {
-        let mut invocations = explanation.operations.iter().filter_map(|cited| cited.invocation);
-        matches!(record.event, HistoryEvent::Invoke { .. })
-            && invocations.any(|(process, time_ns)| {
+    let mut subject = Subject::default();
+    for record in records.iter().filter(|one| matches!(one.event, HistoryEvent::Invoke { .. })) {
+        let cited = explanation.operations.iter().find(|cited| {
+            cited.invocation.is_some_and(|(process, time_ns)| {
                 process.acts_for(process_of(record)) && time_ns == record.time.nanos()
             })
-    });
-    Subject { items: cited.map(|record| record.op.to_string()).collect(), ..Subject::default() }
+        });
+        let Some(cited) = cited else { continue };
+        subject.items.push(record.op.to_string());
+        if cited.is_culprit {
+            subject.culprit = Some(record.op);
+        }
+    }
+    subject
 }
 
 /// Translates a history to another model. Drops the operations for which `ask` returns `None`.

@@ -96,11 +96,11 @@ impl Tracer for EventRecorder {
             (TraceEvent::Dropped { from, kind, .. }, Some(host)) => {
                 transcript.push(format!("{host} is down, and does not get the {kind} of {from}"));
             }
-            (TraceEvent::Crash { bytes_lost: 0, .. }, Some(host)) => {
+            (TraceEvent::Crash { loss, .. }, Some(host)) if loss.bytes == 0 => {
                 transcript.push(format!("{host} crashes"));
             }
-            (TraceEvent::Crash { bytes_lost, .. }, Some(host)) => {
-                transcript.push(format!("{host} crashes, and {bytes_lost} bytes are lost"));
+            (TraceEvent::Crash { loss, .. }, Some(host)) => {
+                transcript.push(format!("{host} crashes, and {} bytes are lost", loss.bytes));
             }
             (TraceEvent::Note, Some(host)) => transcript.push(format!("{host} {}", entry.text)),
             _ => {}

@@ -39,7 +39,7 @@ impl fmt::Display for Account {
 }
 
 #[seedbed::test(flavor = "multi_thread")]
-#[should_panic(expected = "thread switches:")]
+#[should_panic(expected = "app stalls thread")]
 async fn subject(sim: Sim) {
     let account = leak(Account(Mutex::new(0)));
     sim.client("app", async { tracing_subscriber::fmt().init() }).await;
@@ -57,8 +57,8 @@ fn a_race_shows_its_switch_and_replays_with_more_log_lines() {
     let mut test = Command::new(env::current_exe().unwrap());
     let quiet = run_subject(test.env("RUST_LOG", "error"));
     assert!(quiet.contains("in `races::messages::Account::"), "{quiet}");
-    let switches = quiet.split("thread switches:").nth(1).unwrap().split("\n\n").next().unwrap();
-    assert!(switches.trim().lines().count() <= 3, "{quiet}");
+    let switches = quiet.lines().filter(|line| line.contains(" thread 1"));
+    assert!((1..=3).contains(&switches.count()), "{quiet}");
     assert!(!quiet.contains("cannot find") && !quiet.contains("`races`"), "{quiet}");
 
     let file = quiet.split("SEEDBED_REPLAY=").nth(1).unwrap().split(" cargo").next().unwrap();

@@ -147,9 +147,9 @@ pub(super) fn apply_effects<P: Program>(
             TestEffect::NextStep => Runtime::of(ctx).wake(me, incarnation),
             // The copies free the hosted memory now, as in a run without a trace.
             TestEffect::Note(text) => ctx.note(|| text.clone()),
-            TestEffect::Violation { property, message } => {
+            TestEffect::Violation { property, message, calls } => {
                 run.excuse(ctx, &message);
-                Runtime::of(ctx).violate(property, message.clone())
+                Runtime::of(ctx).violate_citing(property, message.clone(), calls.clone())
             }
             TestEffect::Hang { summary, help } => {
                 run.excuse(ctx, &summary);

@@ -92,7 +92,8 @@ pub(super) async fn until(awaited: Awaited) {
 
 /// Fails the run. Unlike a panic, this cannot be caught or allowed. `text` follows the host's name.
 pub(super) fn violate(property: &'static str, host: NodeId, text: &str) -> ! {
-    end_run(TestEffect::Violation { property, message: format!("{host} {text}") })
+    let (message, calls) = (format!("{host} {text}"), Vec::new());
+    end_run(TestEffect::Violation { property, message, calls })
 }
 
 /// Ends the run as unknown. `text` follows the host's name.

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use seedbed_checkers::linearizable::{NAME as LINEARIZABLE, has_testable_result};
 use seedbed_checkers::{Budget, Model, OperationId, Process, Verdict, linearizable};
 use seedbed_sim::NodeId;
+use seedbed_sim::runtime::CitedCall;
 
 use super::calls::{self, with_state};
 use super::sim::{Sim, name_of};
@@ -121,14 +122,24 @@ impl<M: Model> History<M> {
                 calls::give_up(LINEARIZABLE, calls::me(), &text)
             }
             Verdict::Fail(explanation) => {
-                let mut text = "has a history that is not linearizable\n".to_owned();
-                text += &explanation.summary;
+                let (me, summary) = (calls::me(), &explanation.summary);
+                let mut message = format!("{me} has a history that is not linearizable\n{summary}");
+                let mut cited = Vec::new();
                 for evidence in &explanation.operations {
-                    let process = recorded.operations.operation(evidence.id).process.to_string();
-                    let host = name_of(recorded.hosts[evidence.id.index()]);
-                    text += &format!("\n  {}", evidence.line.replacen(&process, &host, 1));
+                    let operation = recorded.operations.operation(evidence.id);
+                    let host = recorded.hosts[evidence.id.index()];
+                    let line =
+                        evidence.line.replacen(&operation.process.to_string(), &name_of(host), 1);
+                    message += &format!("\n  {line}");
+                    let (from_ns, until_ns) = (operation.invoked_ns, operation.ended_ns);
+                    cited.push(CitedCall { host, from_ns, until_ns });
                 }
-                calls::violate(LINEARIZABLE, calls::me(), &format!("{text}\nat {caller}"))
+                message += &format!("\nat {caller}");
+                calls::end_run(TestEffect::Violation {
+                    property: LINEARIZABLE,
+                    message,
+                    calls: cited,
+                })
             }
         }
     }

@@ -8,6 +8,7 @@
 //! | `sim`, `client`, `fault`, `random`, `history`, `assertions`, `options` | the API |
 //! | `shortcuts` | the methods of `Sim` for the usual faults |
 //! | `socket_faults` | the faults of lookups, connections, addresses and ports |
+//! | `inputs` | the calls behind `seedbed::tokio::draw` |
 //! | `state` | the hosts and clients of the run, which all hosts share |
 //! | `calls` | the ways in which hosted code waits for that state, and for the runner |
 //! | `protocol` | the program |
@@ -19,6 +20,7 @@ pub(crate) mod client;
 pub(crate) mod fault;
 mod hang;
 pub(crate) mod history;
+pub(crate) mod inputs;
 pub(crate) mod options;
 pub(crate) mod protocol;
 pub(crate) mod random;

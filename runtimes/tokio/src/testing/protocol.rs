@@ -52,6 +52,12 @@ pub(super) struct TestParams {
     kept_faults: Option<Vec<u32>>,
     /// See [`seedbed_interface::KEPT_SWITCHES_PARAM`].
     kept_switches: Option<Vec<Range<u32>>>,
+    /// See [`seedbed_interface::CHOICE_SEED_PARAM`].
+    choice_seed: Option<u64>,
+    /// See [`seedbed_interface::INPUT_STEPS_PARAM`].
+    input_steps: Vec<String>,
+    /// Whether random faults do without [`seedbed_format::TestFaults`].
+    plain_faults: bool,
 }
 
 crate::hosted!(TestProgram, params = TestParams);
@@ -162,7 +168,12 @@ async fn run_body(host: Host<TestProgram>) -> Result {
     runtime::start_watchdog(Duration::from_nanos(limit.0), move || hang::report(limit));
     let name = BODY_HOST_NAME.to_owned();
     calls::execute(RunnerCommand::AddHost { host: BODY_HOST, name });
+    if let Some(seed) = host.params().choice_seed {
+        calls::execute(RunnerCommand::ChooseWith(seed));
+    }
     let body = with_state(|state| {
+        state.has_plain_faults = host.params().plain_faults;
+        state.input_steps = host.params().input_steps.iter().cloned().collect();
         state.hosts_max = hosts;
         state.kept_faults.clone_from(&host.params().kept_faults);
         state.body.expect("the test has installed its body")

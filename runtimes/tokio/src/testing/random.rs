@@ -3,11 +3,12 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use seedbed_format::{CrashLoss, CrashMoment, RandomKind};
+use seedbed_format::{CrashLoss, CrashMoment, RandomKind, RunnerCommand, TestFaults};
 
 use super::arguments::{positive, time_range, victims};
+use super::calls;
 use super::fault::{Fault, InjectedFault};
-use super::sim::{Hosts, Sim};
+use super::sim::{Hosts, Sim, resolve_all};
 
 /// Faults whose kinds, times and hosts each seed chooses. Pass them to [`Sim::inject`].
 ///
@@ -20,6 +21,9 @@ pub struct RandomFaults(seedbed_format::RandomFaults);
 impl RandomFaults {
     /// From 4 to 12 crashes, pauses, partitions, clogs, losses and delays in the next 10 s. Each
     /// lasts from 10 ms to 1 s, and affects hosts of [`Sim::host`] or the network.
+    ///
+    /// Two thirds of the seeds add up to three partitions and pauses of 1 to 6 s, which outlast a
+    /// lease. [`count`](RandomFaults::count) and [`lasting`](RandomFaults::lasting) turn those off.
     pub fn new() -> RandomFaults {
         use RandomKind::{Clog, Crash, Delay, Loss, Partition, Pause};
         RandomFaults(seedbed_format::RandomFaults::default())
@@ -27,6 +31,15 @@ impl RandomFaults {
             .during(Duration::from_secs(10))
             .count(4..=12)
             .lasting(Duration::from_millis(10)..=Duration::from_secs(1))
+            .outlasting(Duration::from_secs(1)..=Duration::from_secs(6))
+    }
+
+    /// Sets the duration of the few long partitions and pauses. Choose more than a failover takes.
+    /// Call it after [`count`](RandomFaults::count) and [`lasting`](RandomFaults::lasting).
+    #[track_caller]
+    pub fn outlasting(mut self, range: RangeInclusive<Duration>) -> RandomFaults {
+        self.0.of_test = Some(TestFaults { long: Some(time_range(range)) });
+        self
     }
 
     /// Sets the kinds to choose from.
@@ -75,6 +88,7 @@ impl RandomFaults {
         let is_valid = !range.is_empty() && *range.start() > 0;
         assert!(is_valid, "invalid count {range:?}: use an ascending range from 1 or more");
         self.0.times = (u32::from(*range.start()), u32::from(*range.end()));
+        self.0.of_test = Some(TestFaults { long: None });
         self
     }
 
@@ -82,6 +96,7 @@ impl RandomFaults {
     #[track_caller]
     pub fn lasting(mut self, range: RangeInclusive<Duration>) -> RandomFaults {
         self.0.duration = time_range(range);
+        self.0.of_test = Some(TestFaults { long: None });
         self
     }
 }
@@ -103,5 +118,20 @@ impl Sim {
     #[track_caller]
     pub fn random_faults(self) -> InjectedFault {
         self.inject(RandomFaults::new())
+    }
+
+    /// Says which hosts have a role from now on, as in `sim.role("leader", "a")`. At least half of
+    /// the random faults then hit the holder of a role.
+    #[track_caller]
+    pub fn role(self, name: &str, hosts: impl Hosts) {
+        calls::execute(RunnerCommand::Role { name: name.to_owned(), hosts: resolve_all(&hosts) });
+    }
+
+    /// Marks a moment that matters, such as the one between two writes. In some seeds, a further
+    /// random fault hits the calling host before the call returns. If that host is a client, the
+    /// fault hits a server.
+    #[track_caller]
+    pub fn moment(self, name: &str) {
+        calls::execute(RunnerCommand::Moment { name: name.to_owned(), host: calls::me() });
     }
 }

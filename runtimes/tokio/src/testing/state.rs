@@ -83,6 +83,10 @@ pub(crate) struct TestState {
     pub(super) kept_faults: Option<Vec<u32>>,
     /// The same for the groups of thread switches.
     pub(crate) kept_switches: Option<Vec<Range<u32>>>,
+    /// Whether random faults do without [`seedbed_format::TestFaults`].
+    pub(super) has_plain_faults: bool,
+    /// The steps of shrinking for each input that the test has yet to draw.
+    pub(super) input_steps: std::collections::VecDeque<String>,
     /// The clients that have not ended, by number.
     pub(super) clients: BTreeMap<u64, RunningClient>,
     pub(super) clients_started: u64,
@@ -161,6 +165,7 @@ pub(crate) enum TestEffect {
     Violation {
         property: &'static str,
         message: String,
+        calls: Vec<seedbed_sim::runtime::CitedCall>,
     },
     /// The test is stuck. The places of its threads and tasks go between these texts.
     Hang {

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_types, reason = "hosted code may read clocks")]
 
+mod aims;
 mod assertions;
 mod disks;
 #[cfg(has_runtime)]
@@ -20,6 +21,8 @@ mod programs;
 mod socket_faults;
 #[cfg(has_runtime)]
 mod stored;
+#[cfg(has_runtime)]
+mod stories;
 mod support;
 mod turmoil;
 mod verdicts;

@@ -46,10 +46,10 @@ fn sweep_failing_client() {
 }
 
 /// The name of the package in a second process. It keeps the files of the two processes apart.
-const PACKAGE: &str = "second-process";
+pub const PACKAGE: &str = "second-process";
 
 /// Runs a command line, with this executable in place of `cargo test`.
-fn output_of(line: &str) -> String {
+pub fn output_of(line: &str) -> String {
     let line = line.replace(&format!("cargo test -p {PACKAGE}"), "\"$0\" --nocapture");
     let output = Command::new("sh")
         .args(["-c", &line.replace(" --release", "").replace(" -- ", " ")])
@@ -60,13 +60,13 @@ fn output_of(line: &str) -> String {
     String::from_utf8(output.unwrap().stderr).unwrap()
 }
 
-fn field<'a>(message: &'a str, name: &str) -> &'a str {
+pub fn field<'a>(message: &'a str, name: &str) -> &'a str {
     let value = message.lines().find_map(|line| line.strip_prefix(&format!("  {name} ")));
     value.unwrap_or_else(|| panic!("no `{name}` in {message}")).trim()
 }
 
 #[track_caller]
-fn assert_in_order(message: &str, parts: &[&str]) {
+pub fn assert_in_order(message: &str, parts: &[&str]) {
     let mut rest = message;
     for part in parts {
         rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in {message}")).1;
@@ -80,11 +80,11 @@ fn a_failure_is_shrunk_described_and_replayed() {
         "left: 1",
         "right: 2",
         "messages.rs:",
-        "key events:",
-        "alice receives data",
-        "is woken by alice",
-        "last log lines:",
+        "key events",
         "the counter listens",
+        "fault: ",
+        "server restarts",
+        "test fails",
         "seed",
     ];
     assert_in_order(&message, &parts);
@@ -95,7 +95,7 @@ fn a_failure_is_shrunk_described_and_replayed() {
     let page = std::fs::read_to_string(field(&message, "page").trim_matches('\'')).unwrap();
     assert!(page.contains(">server<") && !page.contains(">n2<") && !page.contains("cargo run"));
     let replayed = output_of(&format!("RUST_BACKTRACE=1 {}", field(&message, "replay")));
-    assert_in_order(&replayed, &["replayed exactly", "right: 2", "forgetful_counter", "log lines"]);
+    assert_in_order(&replayed, &["replayed exactly", "right: 2", "forgetful_counter", "restarts"]);
     assert!(!replayed.contains("tokio::runtime::"), "{replayed}");
     let in_full = output_of(&format!("RUST_BACKTRACE=full {}", field(&message, "replay")));
     assert!(in_full.contains("tokio::runtime::"), "{in_full}");
@@ -118,7 +118,7 @@ async fn starts_only_once(sim: Sim) {
 #[test]
 fn a_kill_is_told_before_the_restart_of_the_same_instant() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- starts_only_once"));
-    let parts = ["key events:", "fault: kill server", "fault: restart server", "server restarts"];
+    let parts = ["key events", "fault: kill server", "fault: restart server", "server restarts"];
     assert_in_order(&message, &parts);
 }
 
@@ -179,37 +179,36 @@ async fn server_on_localhost(sim: Sim) -> Result {
 #[test]
 fn an_error_comes_with_its_client_a_hint_and_the_ends_of_faults() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- server_on_localhost"));
-    assert_in_order(&message, &["just before", "alice's client at", "messages.rs:", "log lines"]);
+    assert_in_order(&message, &["just before", "alice's client at", "messages.rs:", "key events"]);
     assert_in_order(&message, &["server warn", "only this host can reach 127.0.0.1:80"]);
-    assert_in_order(
-        &message,
-        &["partition", ", ended at", "crash server, ended at", "reconnect bob"],
-    );
+    assert_in_order(&message, &["partition", ", until ", "crash server", "server restarts"]);
     assert!(!message.contains("passed") && !message.contains("shrunk"), "{message}");
 }
+
+const NOTE: &str = "/data/note, May: 2027.log";
 
 #[seedbed::test(seeds = 20)]
 #[should_panic(expected = "the note is gone")]
 async fn unsynced_folder(sim: Sim) {
     sim.host("server", std::future::pending).await;
-    let write = async { std::fs::File::create("/data/note").unwrap().sync_all().unwrap() };
+    let write = async { std::fs::File::create(NOTE).unwrap().sync_all().unwrap() };
     sim.client("server", write).await;
     sim.bounce("server").await;
-    let is_there = sim.client("server", async { std::fs::exists("/data/note").unwrap() }).await;
+    let is_there = sim.client("server", async { std::fs::exists(NOTE).unwrap() }).await;
     assert!(is_there, "the note is gone");
 }
 
 #[test]
 fn a_failure_names_what_a_power_failure_has_lost() {
     let message = output_of(&format!("cargo test -p {PACKAGE} -- unsynced_folder"));
-    assert_in_order(&message, &["not synced:", "on server, ", "creation of data/note"]);
+    assert_in_order(&message, &["on server, ", "lost: creation of data/note, May: 2027.log\n"]);
 }
 
 #[test]
 fn a_pass_counts_its_seeds() {
     let message =
         output_of(&format!("SEEDBED_SEEDS=2 cargo test -p {PACKAGE} -- a_pause_outlasts"));
-    assert_in_order(&message, &["2 seeds passed; checked"]);
+    assert_in_order(&message, &["2 seeds passed; checked", "4 pause took effect"]);
 }
 
 #[test]

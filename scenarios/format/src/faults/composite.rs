@@ -101,6 +101,17 @@ pub struct RandomFaults {
     /// Allows this fault to have no effect without making the run unknown. The text gives the
     /// reason.
     pub optional: Option<String>,
+    /// The settings that only the code of a test can give.
+    #[serde(skip)]
+    pub of_test: Option<TestFaults>,
+}
+
+/// A test's clients are hosts too. With these settings, half of the partitions divide only its
+/// servers and choose a side for each client. Further faults wait for the moments that it names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TestFaults {
+    /// The duration of a few further partitions and pauses, which are meant to outlast a lease.
+    pub long: Option<(Nanos, Nanos)>,
 }
 
 /// The keys that a step of a sequence can have. `sequence` and `random` need their own timing, so

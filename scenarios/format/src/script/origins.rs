@@ -37,6 +37,37 @@ pub enum RunnerCommand {
     Perform(Rc<StepCommand>),
     /// Ends the fault with this number.
     End(usize),
+    /// Takes the faults and inputs from this seed, and only the timing from that of the run.
+    ChooseWith(u64),
+    /// Makes random faults prefer these hosts, in place of the earlier holders of the role.
+    Role {
+        /// The role.
+        name: String,
+        /// Its holders.
+        hosts: Vec<NodeId>,
+    },
+    /// May fire a random fault at once.
+    Moment {
+        /// The name under which its occurrences are counted.
+        name: String,
+        /// The host that has reached it.
+        host: NodeId,
+    },
+    /// Asks for the seed of the next input.
+    SeedInput(Rc<OnceCell<u64>>),
+    /// Reports the input that the test has drawn from that seed.
+    Input(DrawnInput),
+}
+
+/// A value that a test has drawn from a strategy.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrawnInput {
+    /// The place of the call in the test.
+    pub caller: String,
+    /// The value, as `Debug` prints it.
+    pub value: String,
+    /// Whether the strategy could not take the last step of shrinking.
+    pub is_exhausted: bool,
 }
 
 /// A step that a test performs now.

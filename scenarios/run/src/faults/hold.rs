@@ -59,6 +59,12 @@ impl Hold {
         fault.links_mut().map_or_else(Vec::new, |links| hosts_of_links(links, members))
     }
 
+    /// A cut in both directions consists of two sets of links.
+    pub(super) fn is_one_way_cut(&self) -> bool {
+        use KernelFault::{Cut, CutKinds};
+        matches!(&self.fault, Cut(links) | CutKinds(links, _) if links.as_product().is_some())
+    }
+
     /// The host that cannot boot because of this hold.
     pub(super) fn host_kept_down(&self) -> Option<NodeId> {
         use KernelFault::{Crash, Stop, Wipe};

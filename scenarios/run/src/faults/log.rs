@@ -46,6 +46,8 @@ pub struct Decision {
 pub(crate) struct Span {
     pub(super) from: SimTime,
     until: Option<SimTime>,
+    pub(super) planned_until: Option<SimTime>,
+    pub(super) is_one_way: bool,
     pub(crate) kind: FaultKind,
     /// The index of the fault's first trace line. Only `fault` lines count.
     line: Option<usize>,
@@ -106,7 +108,16 @@ impl FaultLog {
             Exposure { fault_id: cause.map(|firing| firing.fault_id), ..Exposure::default() };
         // A heal counts only through the faults that it ends.
         self.is_convergence_timed &= kind == FaultKind::Heal;
-        self.spans.push(Span { from: world.now(), until: None, kind, line, source, exposure });
+        self.spans.push(Span {
+            from: world.now(),
+            until: None,
+            planned_until: None,
+            is_one_way: false,
+            kind,
+            line,
+            source,
+            exposure,
+        });
         self.spans.len() - 1
     }
 
@@ -169,9 +180,12 @@ impl FaultLog {
         }
         for span in &self.spans {
             if let Some(index) = span.line {
-                let line = &mut lines[index];
-                let until_ns = span.until.map(SimTime::nanos);
-                line.span.get_or_insert(Box::new(FaultInterval { until_ns, source: span.source }));
+                lines[index].span.get_or_insert(Box::new(FaultInterval {
+                    until_ns: span.until.map(SimTime::nanos),
+                    planned_until_ns: span.planned_until.map(SimTime::nanos),
+                    is_one_way: span.is_one_way,
+                    source: span.source,
+                }));
             }
         }
     }

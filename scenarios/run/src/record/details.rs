@@ -65,6 +65,7 @@ pub(crate) fn output_of(
         drawn: run.injector.active.log.drawn,
         searched: run.searched,
         decisions: run.injector.active.log.decisions,
+        inputs: run.steps.commands.inputs,
         crash_points: world.passed_points().to_vec(),
         programs: world.programs.clone(),
         footprint: world.programs().footprint(),

@@ -43,6 +43,8 @@ pub struct RunOutput {
     pub actions: Vec<ActionReport>,
     /// The injected random faults, in order.
     pub decisions: Vec<Decision>,
+    /// The values that a test has drawn, in order.
+    pub inputs: Vec<seedbed_format::DrawnInput>,
     /// The crash points of all hosts, if a fault has the field `point`.
     pub crash_points: Vec<PassedPoint>,
     /// The names that the scenario or test has given its hosts.

@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use seedbed_format::{FaultSpec, RunnerCommand, Selector, Step, StepCommand, Targets};
+use seedbed_format::{DrawnInput, FaultSpec, RunnerCommand, Selector, Step, StepCommand, Targets};
 use seedbed_sim::VecMap;
 use seedbed_sim::control::NodeSet;
+use seedbed_sim::rng::{Purpose, Streams};
 use seedbed_sim::runtime::Assertion;
 
 use super::{Performed, Performer, StepOrigin};
 use crate::faults::FaultInjector;
 use crate::world::World;
-
-/// The variable with the default hosts of random faults. No script can spell this name.
-const SERVERS: &str = "the servers";
+use crate::world::operator::SERVERS;
 
 /// The results of the commands so far.
 #[derive(Default)]
@@ -21,6 +20,10 @@ pub(crate) struct CommandLog {
     required: BTreeMap<usize, String>,
     /// The number of steps of each kind, by key.
     counts: VecMap<String, u32>,
+    /// The number of seeds for inputs that the test has asked for.
+    inputs_seeded: u64,
+    /// The values that the test has drawn, in order.
+    pub(crate) inputs: Vec<DrawnInput>,
 }
 
 impl CommandLog {
@@ -54,6 +57,16 @@ impl CommandLog {
                 }
             }
             RunnerCommand::End(fault_id) => injector.end_fault(*fault_id, world),
+            RunnerCommand::ChooseWith(seed) => injector.plan.streams = Streams::new(*seed),
+            RunnerCommand::Role { name, hosts } => injector.assign_role(name, hosts),
+            RunnerCommand::Moment { name, host } => injector.on_moment(name, *host, world),
+            RunnerCommand::SeedInput(seed) => {
+                self.inputs_seeded += 1;
+                let streams = &injector.plan.streams;
+                let mut rng = streams.open_named(Purpose::Fault, self.inputs_seeded, "test.input");
+                seed.get_or_init(|| rng.next());
+            }
+            RunnerCommand::Input(input) => self.inputs.push(input.clone()),
         }
     }
 

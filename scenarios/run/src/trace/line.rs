@@ -26,8 +26,11 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
     let on_socket = |peer, ports, line| TraceLine { ports, ..with_peer(peer, line) };
     match event {
         E::Boot { .. } => plain(K::Boot),
-        E::Crash { is_reboot: true, .. } => named(K::Crash, "reboot"),
-        E::Crash { is_reboot: false, .. } => plain(K::Crash),
+        E::Crash { loss, is_reboot } => TraceLine {
+            kind: is_reboot.then(|| "reboot".to_owned()),
+            lost: (loss.operations > 0).then(|| Box::new(loss.changes.clone())),
+            ..plain(K::Crash)
+        },
         E::ProcessCrash { .. } => plain(K::ProcessCrash),
         E::Stopped => plain(K::Stopped),
         E::Pause => plain(K::Pause),
@@ -54,6 +57,7 @@ fn classify(event: TraceEvent<'_>) -> TraceLine {
         E::DiskError => plain(K::DiskError),
         E::Synced => plain(K::Synced),
         E::Note => plain(K::Note),
+        E::WriteFailed => plain(K::WriteFailed),
         E::Stall => plain(K::Stall),
         E::Log { level } => named(K::Log, level.name()),
         E::Milestone { name } => named(K::Milestone, name),
@@ -74,9 +78,7 @@ fn text_of(entry: &TraceEntry<'_>) -> String {
     match details_of(entry.what) {
         None => text,
         Some(details) if text.is_empty() => details,
-        Some(details)
-            if matches!(entry.what, TraceEvent::Crash { .. } | TraceEvent::Boot { .. }) =>
-        {
+        Some(details) if matches!(entry.what, TraceEvent::Crash { .. }) => {
             format!("{details}: {text}")
         }
         Some(details) => [&text, " (", &details, ")"].concat(),
@@ -86,10 +88,9 @@ fn text_of(entry: &TraceEntry<'_>) -> String {
 /// The fields of an event that its text mentions.
 fn details_of(event: TraceEvent<'_>) -> Option<String> {
     match event {
-        TraceEvent::Boot { incarnation } => Some(format!("incarnation {incarnation}")),
-        TraceEvent::Crash { operations_lost: operations @ 1.., bytes_lost, .. } => {
-            let operations = count_of(operations, "disk operation");
-            Some(format!("{operations}, {} lost", count_of(bytes_lost, "byte")))
+        TraceEvent::Crash { loss, .. } if loss.operations > 0 => {
+            let operations = count_of(loss.operations, "disk operation");
+            Some(format!("{operations}, {} lost", count_of(loss.bytes, "byte")))
         }
         TraceEvent::ProcessCrash { operations_unsynced: operations @ 1.. } => {
             Some(format!("{} in the page cache", count_of(operations, "unsynced disk operation")))

@@ -164,6 +164,8 @@ pub enum TraceKind {
     SyncFailed,
     /// The node learns of a failed sync.
     DiskError,
+    /// The disk refuses a write, because it is full or has failed.
+    WriteFailed,
     /// The node learns that a sync from `start_sync` has succeeded.
     Synced,
     /// The node called `Context::note`.
@@ -223,6 +225,9 @@ pub struct TraceLine {
     /// For a boot: the incarnation of the host, from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<u32>,
+    /// For a power failure: the changes to files that it has lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost: Option<Box<seedbed_sim::disk::LostChanges>>,
     /// The number of the message, from 1. It is unique in the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<u64>,
@@ -302,6 +307,12 @@ pub struct Change {
 pub struct FaultInterval {
     /// The virtual time of its end. `None` if it was active when the run ended.
     pub until_ns: Option<u64>,
+    /// The time at which it was meant to end. A heal may end it earlier.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_until_ns: Option<u64>,
+    /// Whether it is a partition that lets the packets of the other direction through.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_one_way: bool,
     /// The fault's position in the scenario. `None` for the final heal.
     pub source: Option<FaultSource>,
 }

@@ -348,6 +348,7 @@ impl Recorder {
             }
             TraceEvent::Synced => node.last_release,
             TraceEvent::Note
+            | TraceEvent::WriteFailed
             | TraceEvent::Stall
             | TraceEvent::Log { .. }
             | TraceEvent::Delivered => Some(step),

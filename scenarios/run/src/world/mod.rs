@@ -2,7 +2,7 @@
 //! the kernel with a type-erased protocol.
 
 mod finals;
-mod operator;
+pub(crate) mod operator;
 pub(crate) mod options;
 mod params;
 

@@ -2,6 +2,9 @@
 
 use seedbed_sim::{ClientRecord, NodeId, VecMap, VecSet};
 
+/// The variable with the servers of a test. No script can spell this name.
+pub(crate) const SERVERS: &str = "the servers";
+
 /// The state that steps leave for selectors and checks.
 #[derive(Default)]
 pub(crate) struct OperatorState {

@@ -1,10 +1,7 @@
 //! The client operations that a violation cites, and the event at which it happens.
 
-use std::collections::BTreeSet;
-
 use super::graph::{EventGraph, Operation};
 use super::read::OPERATORS;
-use super::topic::identifiers;
 use crate::run::ViolationPoint;
 use crate::util::text::{abridge, abridge_values, count_of, plain};
 
@@ -20,7 +17,7 @@ const POLL_NS: u64 = 1_000_000;
 pub(super) struct Citation {
     /// The cited operations, in order of invocation.
     pub(super) operations: Vec<usize>,
-    /// The operation whose result the message calls impossible, if it names one.
+    /// The operation whose result the check has rejected, if it names one.
     pub(super) culprit: Option<usize>,
     /// The violating event. For a failed check of the history, this is the end of an operation.
     /// `None` for a failure of liveness or a missed bound.
@@ -47,16 +44,9 @@ impl Citation {
         // If no cited operation got a result, the failure is one of liveness.
         let answered = operations.iter().filter(|index| graph.operations[**index].is_ok());
         let line = message.lines().next().unwrap_or_default();
-        let quote = line.rsplit('`').nth(1).unwrap_or_default();
-        let named = answered.clone().filter(|index| is_quoted(&graph.operations[**index], quote));
-        // A write and a read of one value have the same identifiers, but another first word.
-        let has_verb = |index: usize| {
-            graph.operations[index].request.split(' ').next() == quote.split(' ').next()
-        };
-        // The quote may be one key of a later scan. The write of that value is then not to blame.
-        let last = answered.clone().copied().max_by_key(|index| graph.operations[*index].ended);
-        let named = named.filter(|index| has_verb(**index) || Some(**index) == last);
-        let culprit = named.copied().max_by_key(|index| (has_verb(*index), *index));
+        let blamed = point.subject.culprit.map(|id| id.to_string());
+        let is_blamed = |index: &usize| Some(&graph.operations[*index].id) == blamed.as_ref();
+        let culprit = answered.clone().copied().find(is_blamed);
         let culprit = culprit.filter(|_| line.len() > TITLE_MAX && operations.len() > 1);
         let event = match culprit {
             Some(culprit) => graph.operations[culprit].ended,
@@ -80,13 +70,6 @@ impl Citation {
         let sentence = abridge_values(sentence.map_or(line, |(_, sentence)| sentence));
         abridge(&plain(&sentence), 3 * TITLE_MAX)
     }
-}
-
-/// Whether a quoted operation has exactly the identifiers of this request and its result.
-fn is_quoted(operation: &Operation, quote: &str) -> bool {
-    let own: BTreeSet<String> =
-        identifiers(&operation.request).into_iter().chain(identifiers(&operation.result)).collect();
-    !own.is_empty() && own == identifiers(quote).into_iter().collect()
 }
 
 /// A checker cites an interactive transaction by its first operation, which is a single word and

@@ -27,6 +27,7 @@ pub(super) struct Disruption {
 pub(super) fn add(walk: &mut Walk<'_>, last: usize, time_ns: u64) -> Vec<Disruption> {
     let graph = walk.graph;
     visit_disk(walk, last);
+    visit_failed_write(walk, last);
     visit_restarts_within_story(walk, last);
 
     let needed = graph.needed_faults(time_ns);
@@ -67,7 +68,7 @@ fn visit_lost_writes(walk: &mut Walk<'_>, needed: &[usize], last: usize) {
     let graph = walk.graph;
     let has_lost_writes = |fault: &&FaultSpan| {
         let mut outages = graph.events[..=last].iter().filter(|event| fault.has_caused(event));
-        outages.any(|event| !event.losses().is_empty())
+        outages.any(|event| event.lost.is_some())
     };
     let crash = if needed.is_empty() {
         let start_ns = walk.story().next().map_or(0, |first| graph.events[first].time_ns);
@@ -103,6 +104,21 @@ fn visit_disk(walk: &mut Walk<'_>, last: usize) {
     for (age, event) in events.into_iter().rev().enumerate() {
         walk.visit(event, if age == 0 { DIRECT } else { INDIRECT });
     }
+}
+
+/// A host that goes on after a refused write may lack its data. This adds the first such write
+/// whose message had an item of the evidence, or else the latest.
+fn visit_failed_write(walk: &mut Walk<'_>, last: usize) {
+    let graph = walk.graph;
+    let mut failed = (0..=last).rev().filter(|event| {
+        graph.events[*event].has_failed_write
+            && walk.evidence.hosts.contains(&graph.events[*event].lane)
+    });
+    let Some(latest) = failed.clone().next() else { return };
+    let items = &walk.evidence.items;
+    let has_item = |event: &usize| graph.received(*event).is_some_and(|got| items.is_in(&got.text));
+    let event = failed.rfind(has_item).unwrap_or(latest);
+    walk.reach(event, DIRECT);
 }
 
 /// A host that restarts in the course of the story has lost its memory. That matters if it has

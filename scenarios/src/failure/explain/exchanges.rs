@@ -129,8 +129,12 @@ impl EventGraph {
             while let Some(note) = notes.next_if(|next| next.event <= index) {
                 let client = self.events[note.event].lane;
                 let key = ConnectionKey { client, server: note.peer, ports: note.ports };
-                if let Some(open) = latest.get(&key) {
-                    exchanges[*open].sequel.get_or_insert((note.event, &note.text));
+                let Some(open) = latest.get(&key).map(|open| &mut exchanges[*open]) else {
+                    continue;
+                };
+                // A client often writes in the event that tells it of its new connection.
+                if open.event(self) != index || note.text != event.text {
+                    open.sequel.get_or_insert((note.event, &note.text));
                 }
             }
         }
@@ -153,9 +157,18 @@ impl Exchange<'_> {
 
     /// The client, the server and the text of the request.
     pub(super) fn request(&self, graph: &EventGraph) -> String {
+        format!("{}: {}", self.route(graph), self.text(graph))
+    }
+
+    /// The client and the server.
+    pub(super) fn route(&self, graph: &EventGraph) -> String {
         let first = &graph.messages[self.requests[0]];
-        let (from, to) = (&graph.lanes[first.from].name, &graph.lanes[first.to].name);
-        format!("{from} -> {to}: {}", graph.join_texts(&self.requests))
+        format!("{} -> {}", graph.lanes[first.from].name, graph.lanes[first.to].name)
+    }
+
+    /// The text of the request.
+    pub(super) fn text(&self, graph: &EventGraph) -> String {
+        graph.join_texts(&self.requests)
     }
 
     /// The index in `all` of the later request that ends the SQL transaction of this one.
@@ -193,7 +206,7 @@ impl Exchange<'_> {
     }
 
     /// The event in which the first reply reached the client.
-    fn answer(&self, graph: &EventGraph) -> Option<usize> {
+    pub(super) fn answer(&self, graph: &EventGraph) -> Option<usize> {
         graph.messages[*self.replies.first()?].handled
     }
 

@@ -1,6 +1,8 @@
 //! Says what crashes have done to the files of a host.
 
-use super::graph::{Event, EventGraph, Trigger};
+use seedbed_sim::disk::{LostChange, LostChangeKind};
+
+use super::graph::{Event, EventGraph};
 use super::phrases::join;
 use crate::format::FaultKind;
 use crate::util::text::seconds;
@@ -9,32 +11,30 @@ use crate::util::text::seconds;
 const LOSSES_MAX: usize = 4;
 
 impl Event {
-    /// The disk operations that a power failure has lost, such as `write to a.tmp`.
-    pub(super) fn losses(&self) -> Vec<String> {
-        let is_power_failure = matches!(self.trigger, Trigger::PowerFailure | Trigger::Reboot);
-        let losses = self.detail().filter(|_| is_power_failure).into_iter();
-        // A remark may follow the list.
-        let losses = losses.filter_map(|text| text.split("; ").next());
-        let losses = losses.flat_map(|text| text.split(", ")).filter(|loss| *loss != "…");
+    /// The changes to files that a power failure has lost.
+    pub(super) fn losses(&self) -> Vec<LostChange> {
         // The directory of a volume without a name is named after its path.
-        losses.map(|loss| loss.replace("volume-%2F", "/").replace("%2F", "/")).collect()
-    }
-
-    /// The part of a crash's or a boot's text that names files.
-    fn detail(&self) -> Option<&str> {
-        Some(self.text.split_once(": ")?.1)
+        let unescape = |path: &String| path.replace("volume-%2F", "/").replace("%2F", "/");
+        let readable = |LostChange { kind, path, from }: &LostChange| LostChange {
+            kind: *kind,
+            path: unescape(path),
+            from: from.as_ref().map(unescape),
+        };
+        self.lost.iter().flat_map(|lost| &lost.changes).map(readable).collect()
     }
 
     /// Such as `the power failure lost the write to log`. A lost rename is always named, because
     /// programs rely on renames.
-    pub(crate) fn describe_losses(&self) -> Option<String> {
+    pub(super) fn describe_losses(&self) -> Option<String> {
         let mut losses = self.losses();
-        if losses.len() > LOSSES_MAX {
-            losses.sort_by_key(|loss| !loss.starts_with("rename"));
+        let is_abridged = losses.len() > LOSSES_MAX;
+        if is_abridged {
+            losses.sort_by_key(|loss| loss.kind != LostChangeKind::Rename);
             losses.truncate(LOSSES_MAX - 1);
-            losses.push("more".to_owned());
         }
-        (!losses.is_empty()).then(|| format!("the power failure lost: {}", join(&losses)))
+        let mut parts = Vec::from_iter(losses.iter().map(LostChange::to_string));
+        parts.extend(is_abridged.then(|| "more".to_owned()));
+        (!parts.is_empty()).then(|| format!("the power failure lost: {}", join(&parts)))
     }
 }
 
@@ -52,11 +52,11 @@ impl EventGraph {
         lines.extend(
             rot.map(|fault| format!("its disk has had bit rot since {}", seconds(fault.from_ns))),
         );
-        match self.events[restart].detail() {
-            Some(files) => lines.push(format!("it finds the files {files}{kept}")),
+        match self.events[restart].text.as_str() {
             // The files of a program may be on a volume, which the trace does not list.
-            None if self.has_programs => {}
-            None => lines.push("it finds no file on its disk".to_owned()),
+            "" if self.has_programs => {}
+            "" => lines.push("it finds no file on its disk".to_owned()),
+            files => lines.push(format!("it finds the files {files}{kept}")),
         }
         lines
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use seedbed_sim::LogLevel;
 use seedbed_sim::control::OutcomeKind;
+use seedbed_sim::disk::LostChanges;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::UsualValues;
@@ -25,6 +26,8 @@ pub struct EventGraph {
     pub host_names: HostNames,
     /// Whether the code of a test has added the hosts and injected the faults.
     pub is_directed_by_test: bool,
+    /// Whether shrinking has removed the stalls of threads that the failure does not need.
+    pub has_shrunk_stalls: bool,
     /// The events in order.
     pub events: Vec<Event>,
     /// The messages between different lanes, in order of departure.
@@ -144,9 +147,13 @@ pub struct Event {
     pub lane: usize,
     /// The kind of event.
     pub trigger: Trigger,
-    /// A description of the trigger: the timer, the error, the data lost in a crash, or a message
-    /// that the host sent to itself.
+    /// A description of the trigger: the timer, the error, the data lost in a crash, the files at a
+    /// restart, or a message that the host sent to itself.
     pub text: String,
+    /// The changes to files that a power failure has lost.
+    pub lost: Option<Box<LostChanges>>,
+    /// Whether the disk has refused a write. The first of the `notes` is then the error.
+    pub has_failed_write: bool,
     /// The kind of the message, if the host sent it to itself.
     pub own_kind: String,
     /// The message that arrived from another lane.
@@ -165,7 +172,7 @@ pub struct Event {
     pub has_delivered: bool,
     /// The stalls of threads that began in this event. Each is a phrase without a subject.
     pub stalls: Vec<String>,
-    /// The node's log lines. An explanation never quotes them.
+    /// The node's log lines.
     pub log: Vec<LogEntry>,
     /// The operation that ended.
     pub ended: Option<usize>,
@@ -328,6 +335,10 @@ pub struct FaultSpan {
     pub from_ns: u64,
     /// The end. It equals the start for an instantaneous fault.
     pub until_ns: u64,
+    /// The end that its description states.
+    pub planned_until_ns: Option<u64>,
+    /// Whether it is a partition in one direction only.
+    pub is_one_way: bool,
     /// The part of the scenario that caused it.
     pub source: Option<FaultSource>,
     /// Whether the failure disappears without it. `None` if that was not tested alone.

@@ -169,9 +169,7 @@ impl EventGraph {
                 _ => return fault.text.clone(),
             },
             FaultKind::Pause => "all its processes freeze",
-            FaultKind::Partition | FaultKind::PartialPartition
-                if fault.text.starts_with("one-way") =>
-            {
+            FaultKind::Partition | FaultKind::PartialPartition if fault.is_one_way => {
                 "packets in this direction are dropped"
             }
             FaultKind::Partition | FaultKind::PartialPartition => {

@@ -18,6 +18,8 @@
 //!   steps        events -> steps (with `phrases`, `envelope`, `fields` and `files`)
 //!   states       the evidence, as a table
 //! trail        the story of programs that make their own load (with `exchanges`, `services`)
+//! timeline     the story of a simulation test
+//! clues        finds the values of a message in the traffic, for those two
 //! topic        finds identifiers, such as a key, in texts
 //! log          the logs of all hosts on one time line
 //! outline      the first steps of a run without a violation
@@ -32,6 +34,7 @@
 
 mod causes;
 mod cited;
+mod clues;
 mod disruptions;
 mod envelope;
 mod evidence;
@@ -51,6 +54,7 @@ mod states;
 mod steps;
 mod story;
 mod stuck;
+mod timeline;
 mod topic;
 mod trail;
 mod waits;
@@ -58,6 +62,7 @@ mod walk;
 
 use std::ops::Range;
 
+use seedbed_interface::KEPT_SWITCHES_PARAM;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -72,6 +77,7 @@ pub use self::log::{LineKind, MergedLine};
 pub use self::outline::outline;
 pub use self::states::{StateRow, StateTable};
 use self::story::Story;
+pub use self::timeline::STALLS_SHOWN;
 use crate::failure::replay::run_with_digests;
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, TraceWindow};
@@ -156,6 +162,8 @@ pub struct ExplainedStep {
     pub is_violation: bool,
     /// Whether it shows the mistake that [`Explanation::how`] describes.
     pub is_likely_cause: bool,
+    /// In the story of a test: whether log lines or requests are left out before it.
+    pub follows_gap: bool,
 }
 
 impl ExplainedStep {
@@ -304,6 +312,7 @@ impl TracedRun {
     ) -> Option<ExplainedRun> {
         let TracedRun { output, mut graph, states, options } = self;
         graph.is_directed_by_test = unit.scenario.names.is_empty() && !graph.host_names.is_empty();
+        graph.has_shrunk_stalls = !unit.scenario.params[KEPT_SWITCHES_PARAM].is_null();
         let point = output.violation.as_ref()?;
         let message = output.record.message.as_deref().unwrap_or_default();
         let last = Citation::new(&graph, point, message).event;

@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 
 use super::graph::{Event, EventGraph, FaultSpan, Message, Operation, Trigger};
 use super::topic::{Topic, is_alike};
-use crate::format::Nanos;
 use crate::run::RoleKind;
 use crate::util::text::{abridge_around, plain, seconds};
 use seedbed_sim::control::OutcomeKind;
@@ -263,10 +262,9 @@ impl EventGraph {
 
     /// A heal can end a fault before the time that its text states, and `core_only` can prolong it.
     fn describe_unplanned_end(&self, fault: &FaultSpan) -> Option<String> {
-        let Nanos(stated_ns) = Nanos::parse(fault.text.rsplit_once(" for ")?.1).ok()?;
-        let planned_ns = fault.from_ns.saturating_add(stated_ns);
+        let planned_ns = fault.planned_until_ns?;
         // The text has rounded the duration.
-        if planned_ns.abs_diff(fault.until_ns) <= stated_ns / 20 {
+        if planned_ns.abs_diff(fault.until_ns) <= (planned_ns - fault.from_ns) / 20 {
             None
         } else if fault.until_ns < self.end_ns {
             Some(format!(", but it ends at {}", seconds(fault.until_ns)))

@@ -23,7 +23,7 @@ pub(super) fn compare_with_ext4(
     graph: &EventGraph,
     options: RunOptions,
 ) -> Option<String> {
-    let has_losses = graph.events.iter().any(|event| !event.losses().is_empty());
+    let has_losses = graph.events.iter().any(|event| event.lost.is_some());
     if output.programs.is_empty() || !has_losses || has_only_ext4(&unit.scenario.hosts) {
         return None;
     }
@@ -43,7 +43,7 @@ pub(super) fn compare_with_ext4(
     Some(format!(
         "This failure depends on the strict POSIX disk: ext4 would have kept the {}.\n  \
          help: sync each folder after changing a name in it, or set `disk.file_system` to `ext4`",
-        join(&kept)
+        join(&Vec::from_iter(kept.iter().map(ToString::to_string)))
     ))
 }
 

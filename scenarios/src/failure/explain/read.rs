@@ -157,6 +157,7 @@ impl GraphBuilder {
             time_ns: line.time_ns,
             lane,
             trigger,
+            lost: line.lost.clone(),
             cause: self.find(lane, line.cause),
             previous: self.graph.lanes[lane].events.last().copied(),
             ..Event::default()
@@ -202,6 +203,7 @@ impl GraphBuilder {
             | TraceKind::Misdirected
             | TraceKind::Dropped => return self.alter(line),
             TraceKind::Note
+            | TraceKind::WriteFailed
             | TraceKind::Stall
             | TraceKind::Log
             | TraceKind::Delivered
@@ -256,6 +258,11 @@ impl GraphBuilder {
             (TraceKind::Note, _) => {
                 event.notes.insert(event.written, line.text.clone());
                 event.written += 1;
+            }
+            (TraceKind::WriteFailed, _) => {
+                event.notes.insert(0, format!("gets a disk error ({})", line.text));
+                event.written += 1;
+                event.has_failed_write = true;
             }
             (TraceKind::Stall, _) => event.stalls.push(line.text.clone()),
             (TraceKind::Log, _) => {
@@ -403,6 +410,8 @@ impl GraphBuilder {
             lanes,
             from_ns: line.time_ns,
             until_ns: span.until_ns.unwrap_or(self.graph.end_ns),
+            planned_until_ns: span.planned_until_ns,
+            is_one_way: span.is_one_way,
             source: span.source,
             is_needed: None,
             is_in_needed_group: false,

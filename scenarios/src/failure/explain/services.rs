@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use seedbed_sim::disk::LostChange;
+
 use super::graph::{Event, EventGraph, Trigger};
 use super::phrases::join;
 use crate::run::RoleKind;
@@ -74,20 +76,17 @@ fn describe_service(graph: &EventGraph, lane: usize, last: usize) -> Option<Stri
 
 /// Lists the files that the last power failure with any losses has changed.
 fn describe_last_power_failure(events: &[Event], graph: &EventGraph) -> Option<String> {
-    let outage = events.iter().rfind(|event| !event.losses().is_empty())?;
+    let outage = events.iter().rfind(|event| event.lost.is_some())?;
     let is_last = events.iter().rfind(|event| event.trigger == Trigger::PowerFailure)?.time_ns
         == outage.time_ns;
-    // A loss names its operation first, and its file last.
-    let losses = outage.losses();
-    let mut files: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (operation, file) in losses.iter().filter_map(|loss| loss.rsplit_once(' ')) {
-        let operation = operation.trim_end_matches(" to").trim_end_matches(" of");
-        files.entry(file).or_default().push(operation.to_owned());
+    let mut files: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for loss in outage.losses() {
+        files.entry(loss.path.clone()).or_default().push(loss.action());
     }
     let describe =
-        |(file, operations): (&&str, &Vec<String>)| format!("  {file}: {}", join(operations));
+        |(file, actions): (&String, &Vec<String>)| format!("  {file}: {}", join(actions));
     let mut lines = Vec::from_iter(files.iter().take(FILES_MAX).map(describe));
-    if files.len() > FILES_MAX || outage.text.ends_with('…') {
+    if files.len() > FILES_MAX || outage.lost.as_ref()?.is_abridged {
         lines.push("  and more; `inspect --files` saves the disks".to_owned());
     }
     let (host, time) = (&graph.lanes[outage.lane].name, seconds(outage.time_ns));
@@ -103,7 +102,7 @@ fn describe_last_power_failure(events: &[Event], graph: &EventGraph) -> Option<S
 }
 
 /// The lost operations on the files that a host's last log lines name, each with its event.
-pub(super) fn missed_losses(graph: &EventGraph, lane: usize) -> Vec<(usize, String)> {
+pub(super) fn missed_losses(graph: &EventGraph, lane: usize) -> Vec<(usize, LostChange)> {
     let own = &graph.lanes[lane].events;
     let lines = own.iter().flat_map(|event| {
         let lines = graph.events[*event].log.iter().filter(|line| !line.is_detail());
@@ -120,7 +119,7 @@ pub(super) fn missed_losses(graph: &EventGraph, lane: usize) -> Vec<(usize, Stri
     for outage in (0..graph.events.len()).rev().filter(is_outage) {
         let event = &graph.events[outage];
         for loss in event.losses().into_iter().filter(|_| own_times.contains(&event.time_ns)) {
-            let Some((_, name)) = loss.rsplit_once('/') else { continue };
+            let Some((_, name)) = loss.path.rsplit_once('/') else { continue };
             if last_lines.iter().any(|(event, line)| *event > outage && names_file(line, name)) {
                 found.push((outage, loss));
             }
@@ -130,7 +129,18 @@ pub(super) fn missed_losses(graph: &EventGraph, lane: usize) -> Vec<(usize, Stri
     found
 }
 
+/// Whether the name occurs in the line, and not only as a part of a longer one.
 fn names_file(line: &str, name: &str) -> bool {
-    let is_separator = |letter: char| !letter.is_alphanumeric() && !"._-".contains(letter);
-    !name.is_empty() && line.split(is_separator).any(|word| word.trim_end_matches('.') == name)
+    let is_inner = |letter: char| letter.is_alphanumeric() || "._-".contains(letter);
+    let is_whole = |(start, _): (usize, &str)| {
+        let after = line[start + name.len()..].trim_start_matches('.');
+        !line[..start].ends_with(is_inner) && !after.starts_with(is_inner)
+    };
+    !name.is_empty() && line.match_indices(name).any(is_whole)
+}
+
+#[test]
+fn a_name_may_contain_separators() {
+    assert!(names_file("cannot open /data/orders, May: 2027.log.", "orders, May: 2027.log"));
+    assert!(!names_file("cannot open wal.tmp or old-wal", "wal"));
 }

@@ -11,7 +11,7 @@ use super::states::EvidenceState;
 use super::steps::StepWriter;
 use super::stuck::{self, Stuck};
 use super::walk::{DIRECT, VIOLATION, Walk};
-use super::{ExplainedStep, Explanation, Wait, causes, history, trail};
+use super::{ExplainedStep, Explanation, Wait, causes, history, timeline, trail};
 use crate::run::{RunRecord, ViolationPoint};
 
 /// A longer story folds its earliest events away.
@@ -47,6 +47,10 @@ pub(super) fn tell(graph: &EventGraph, point: &ViolationPoint, record: &RunRecor
     let Some(last) = citation.event.or(graph.events.len().checked_sub(1)) else {
         return Story { explanation, lacks_evidence: false };
     };
+    if graph.is_directed_by_test {
+        let explanation = timeline::tell(graph, point, message, explanation);
+        return Story { explanation, lacks_evidence: false };
+    }
     if graph.follows_logs {
         let explanation = trail::follow(graph, point, message, explanation);
         return Story { explanation, lacks_evidence: false };

@@ -145,7 +145,7 @@ pub(super) fn request_identifiers(request: &str) -> Vec<String> {
 }
 
 /// The words of a text, without numbers and hosts.
-fn plain_words(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn plain_words(text: &str) -> impl Iterator<Item = &str> {
     words(text).filter(|word| !word.contains(char::is_numeric))
 }
 

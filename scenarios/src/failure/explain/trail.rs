@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::clues::{candidates, has, mentions};
 use super::exchanges::Exchange;
 use super::graph::{EventGraph, FaultSpan, Trigger};
 use super::services::{describe_damage, missed_losses};
@@ -27,10 +28,6 @@ const LAST_REQUESTS: usize = 4;
 const LOG_LINES_MAX: usize = 4;
 /// The story has this many faults during the requests, and as many after them.
 const FAULTS_MAX: usize = 2;
-/// The search for a clue tries this many values of the message.
-const CANDIDATES_MAX: usize = 20;
-/// Shorter values occur everywhere.
-const CLUE_CHARS_MIN: usize = 3;
 
 /// Adds the steps to an explanation that has only its title, time and faults.
 pub(super) fn follow(
@@ -85,46 +82,6 @@ pub(super) fn follow(
     trail.explanation.how = trail.explanation.how.trim().to_owned();
     trail.explanation.damage = describe_damage(graph, trail.explanation.time_ns, lane);
     trail.finish(lane)
-}
-
-/// The values that may identify an item: words with a digit, and then quoted values of JSON.
-fn candidates(message: &str) -> impl Iterator<Item = &str> {
-    // The number of a source line identifies nothing.
-    let lines = message.lines().rev().filter(|line| !line.starts_with("at "));
-    let is_separator = |letter: char| !letter.is_alphanumeric() && !"-_".contains(letter);
-    let words = lines.clone().flat_map(move |line| line.split(is_separator));
-    let mut numbered: Vec<&str> = words.filter(|word| word.contains(char::is_numeric)).collect();
-    // A plain number may be a count or an amount.
-    numbered.sort_by_key(|word| !word.contains(char::is_alphabetic));
-    let pieces =
-        lines.flat_map(|line| line.split('"').skip(1).zip(line.split('"').skip(2)).step_by(2));
-    let quoted = pieces.filter(|(_, after)| !after.starts_with(':')).map(|(text, _)| text);
-    let all = numbered.into_iter().chain(quoted);
-    all.filter(|text| text.len() >= CLUE_CHARS_MIN).take(CANDIDATES_MAX)
-}
-
-fn has(graph: &EventGraph, messages: &[usize], topic: &Topic) -> bool {
-    messages.iter().any(|message| topic.is_in(&graph.messages[*message].text))
-}
-
-/// The requests that have this value, and the first reply that brings it to each other host. `None`
-/// if nothing has it, or if it is too common to be an id.
-fn mentions<'a>(
-    graph: &EventGraph,
-    exchanges: &'a [Exchange<'a>],
-    clue: &str,
-) -> Option<Vec<&'a Exchange<'a>>> {
-    let topic = Topic::new(&[clue.to_owned()]);
-    let (mut found, mut informed) = (Vec::new(), BTreeSet::new());
-    for exchange in exchanges {
-        let client = graph.messages[exchange.requests[0]].from;
-        let learns = !informed.contains(&client) && has(graph, &exchange.replies, &topic);
-        if learns || has(graph, &exchange.requests, &topic) {
-            informed.insert(client);
-            found.push(exchange);
-        }
-    }
-    (1..=REQUESTS_MAX.max(exchanges.len() / 2)).contains(&found.len()).then_some(found)
 }
 
 /// A further sentence, if there are any faults.
@@ -194,8 +151,7 @@ impl Trail<'_> {
             };
             let mut lines = vec![text];
             // The damage of the application lists the files of the last such power failure.
-            let is_listed =
-                graph.events[outage + 1..].iter().all(|later| later.losses().is_empty());
+            let is_listed = graph.events[outage + 1..].iter().all(|later| later.lost.is_none());
             lines.extend(graph.events[outage].describe_losses().filter(|_| !is_listed));
             let own = &graph.lanes[graph.events[outage].lane].events;
             let mut later =
@@ -276,7 +232,7 @@ impl Trail<'_> {
         for faults in [&mut during, &mut crashes] {
             faults.sort_by_cached_key(|fault| {
                 let mut events = graph.events.iter().filter(|event| fault.has_caused(event));
-                let has_lost_writes = events.any(|event| !event.losses().is_empty());
+                let has_lost_writes = events.any(|event| event.lost.is_some());
                 let hits = |lanes: &BTreeSet<usize>| {
                     fault.symptom() == Symptom::Crash
                         && fault.lanes.iter().any(|lane| lanes.contains(lane))

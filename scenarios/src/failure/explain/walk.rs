@@ -276,7 +276,7 @@ impl<'a> Walk<'a> {
     pub(super) fn visit_attempts(&mut self, operation: usize, until: usize, distance: u8) {
         let mut attempts = self.graph.accepted_attempts(operation);
         attempts.retain(|arrival| *arrival <= until);
-        for arrival in attempts.iter().rev().take(2) {
+        for arrival in attempts.iter().rev().take(2).chain(attempts.first()) {
             self.visit(*arrival, distance);
         }
         // The reply to the earlier attempt, or its loss, shows why the client tried again.

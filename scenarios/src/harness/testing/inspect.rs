@@ -4,13 +4,15 @@ use std::env;
 use std::path::PathBuf;
 
 use crate::failure::Failure;
+use crate::failure::explain::explain;
 use crate::load::{Runner, Unit};
 use crate::run::{InspectOptions, RunOptions};
 use crate::sweep::SweepPlan;
 
-use super::message::test_name;
+use super::message::{test_name, whole_story};
 use super::replay::{print_note, print_uncaptured};
-use super::{REPLAY, SEEDS};
+use super::simulation::shrink_stored;
+use super::{LibraryBuild, REPLAY, SEEDS, TEST_PROTOCOL};
 use crate::harness::files::read_failure;
 use crate::harness::inspect::{
     Debugger, InspectAction, InspectRequest, InspectedRun, describe_hosts,
@@ -18,14 +20,15 @@ use crate::harness::inspect::{
 use crate::harness::{CommandError, Testbed};
 
 /// The variable with the options of the command `inspect`.
-pub(super) const INSPECT: &str = "SEEDBED_INSPECT";
-const OPTIONS: &str =
-    "--at MOMENT, --host NAME, --files DIR [--power-failure], --gdb [-- ARGUMENTS]";
+pub const INSPECT: &str = "SEEDBED_INSPECT";
+const OPTIONS: &str = "--explain, --shrink, --at MOMENT, --host NAME, \
+                       --files DIR [--power-failure], --gdb [-- ARGUMENTS]";
 
 /// Looks inside the run to replay, or else the first seed, as far as the user has asked. A text
 /// ends the test.
 pub(super) fn look_inside(
     testbed: &Testbed,
+    library: LibraryBuild,
     plan: &SweepPlan,
     is_own: &dyn Fn(&Failure) -> bool,
 ) -> Result<Option<String>, CommandError> {
@@ -47,11 +50,24 @@ pub(super) fn look_inside(
         print_log(testbed, &unit, seed);
         return Ok(None);
     };
-    let request = parse(&options).map_err(|problem| {
-        CommandError::usage(format!("{INSPECT}: {problem}\n  help: the options are {OPTIONS}"))
-    })?;
-    let run = InspectedRun { testbed, unit: &unit, seed, failure: failure.as_ref() };
-    print_uncaptured(&describe_hosts(&request.execute(run, &print_uncaptured)?));
+    let text = match options.trim() {
+        "--explain" => match explain(testbed, &unit, seed) {
+            Some(run) => whole_story(&run),
+            None => format!("seed {seed} does not fail, so there is nothing to explain\n"),
+        },
+        "--shrink" if unit.protocol == TEST_PROTOCOL => {
+            shrink_stored(testbed, library, &unit, seed)?
+        }
+        _ => {
+            let request = parse(&options).map_err(|problem| {
+                let help = format!("help: the options are {OPTIONS}");
+                CommandError::usage(format!("{INSPECT}: {problem}\n  {help}"))
+            })?;
+            let run = InspectedRun { testbed, unit: &unit, seed, failure: failure.as_ref() };
+            describe_hosts(&request.execute(run, &print_uncaptured)?)
+        }
+    };
+    print_uncaptured(&text);
     Ok(Some(format!("{INSPECT} is set, so the test has no verdict. Its output is above")))
 }
 

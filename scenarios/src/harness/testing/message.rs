@@ -1,79 +1,107 @@
 //! The message of a failed test, and the `cargo test` commands in it.
 
-use std::collections::BTreeMap;
 use std::env;
 use std::path::{Path, PathBuf};
 
-use crate::failure::explain::{EventGraph, ExplainedRun, FaultSpan, explain};
-use crate::failure::{FailureReport, TraceFile};
-use crate::format::Nanos;
+use crate::failure::explain::{EventGraph, ExplainedRun, ExplainedStep, STALLS_SHOWN, explain};
+use crate::failure::{Failure, FailureReport, TraceFile};
 use crate::load::ScenarioLoader;
 use crate::output::OutputFile;
-use crate::util::text::{abridge_values, seconds};
+use crate::run::RunOutput;
+use crate::util::text::{abridge, abridge_values, count_of, seconds};
 
 use super::inspect::INSPECT;
 use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
 use crate::harness::text::{panic_help, push_field, shell_path, shell_word};
 use crate::harness::{CommandError, Testbed};
 
-/// A message has this many log lines of each host.
+/// The message about a node has this many log lines of each host.
 const LINES_PER_HOST: usize = 8;
 /// The same for all hosts together.
 const LOG_LINES_MAX: usize = 40;
-/// A message lists this many of the latest faults.
-const FAULTS_MAX: usize = 12;
-/// A message lists the losses of this many of the latest power failures.
-const POWER_FAILURES_MAX: usize = 4;
-/// A longer list of thread switches would explain nothing.
-const SWITCHES_PER_HOST: usize = 20;
+const INPUT_CHARS_MAX: usize = 1_000;
 
-/// The parts of the message about one failure. Each is empty or ends with a line break.
-#[derive(Default)]
-pub(super) struct FailureText {
-    /// How the violation came about.
-    pub(super) how: String,
-    pub(super) steps: String,
-    pub(super) faults: String,
-    pub(super) losses: String,
-    pub(super) switches: String,
-    pub(super) log: String,
-    /// The fields `replay`, `inspect`, `page` and `help`.
-    pub(super) next_steps: String,
+/// Describes the failure of a `#[seedbed::test]`. `shrinking` says what has become smaller.
+pub(super) fn describe_simulation(
+    testbed: &Testbed,
+    library: LibraryBuild,
+    path: &Path,
+    report: &FailureReport,
+    shrinking: &str,
+) -> String {
+    let failure = &report.failure;
+    let run = explain_failure(testbed, report);
+    let mut text = format!("{}\n\n", failure.message);
+    if let Some(run) = &run {
+        text += &inputs(&run.output);
+        text += &key_events(run);
+    }
+    push_field(&mut text, "seed", &describe_seed(failure));
+    if let Some(run) = &run {
+        let faults = run.output.record.faults.iter().map(|(kind, times)| (kind.as_str(), *times));
+        push_field(&mut text, "faults", &describe_effects(faults));
+        push_field(&mut text, "switches", &describe_untold_switches(&run.graph));
+    }
+    push_field(&mut text, "shrunk", shrinking);
+    text + &next_steps(library, path, failure, run)
 }
 
-impl FailureText {
-    /// Also writes the page or the trace of the failure.
-    pub(super) fn new(
-        testbed: &Testbed,
-        library: LibraryBuild,
-        path: &Path,
-        report: &FailureReport,
-    ) -> FailureText {
-        let replay = test_command(&format!("{REPLAY}={}", shell_path(path)));
-        let mut text = FailureText::default();
-        push_field(&mut text.next_steps, "replay", &replay);
-        let inspect = format!("{INSPECT}=--gdb {replay}");
-        push_field(&mut text.next_steps, "inspect", &inspect);
-        push_field(
-            &mut text.next_steps,
-            "",
-            "or '--files DIR' to save the disks; RUST_LOG=debug with --nocapture logs",
-        );
-        if let Some(run) = explain_failure(testbed, report) {
-            push_field(&mut text.how, "how", &run.explanation.how);
-            text.steps = steps(&run);
-            text.faults = latest_faults(&run.graph);
-            text.losses = latest_losses(&run.graph);
-            text.switches = remaining_switches(&run.graph);
-            text.log = last_log_lines(&run.graph);
-            let page = write_page_or_trace(library, path, TraceFile { replay, inspect, run });
-            push_field(&mut text.next_steps, "page", &page.unwrap_or_else(|error| error.to_text()));
-        }
-        if env::var_os("RUST_BACKTRACE").is_none_or(|value| value == "0") {
-            push_field(&mut text.next_steps, "help", panic_help(&report.failure));
-        }
-        text
+fn describe_seed(failure: &Failure) -> String {
+    let (seed, time) = (failure.seed, seconds(failure.virtual_time_ns));
+    match failure.scenario["params"][seedbed_interface::CHOICE_SEED_PARAM].as_u64() {
+        Some(found) => format!("{found} with the timing of seed {seed}, which fails at {time}"),
+        None => format!("{seed}, which fails at {time}"),
     }
+}
+
+/// Lists the faults that have taken effect, from how often each kind has.
+pub(super) fn describe_effects<'a>(faults: impl Iterator<Item = (&'a str, u64)>) -> String {
+    let effective = faults.filter(|(_, times)| *times > 0);
+    let parts = Vec::from_iter(effective.map(|(kind, times)| format!("{times} {kind}")));
+    let list = if parts.is_empty() { "none".to_owned() } else { parts.join(", ") };
+    format!("{list} took effect")
+}
+
+fn describe_untold_switches(graph: &EventGraph) -> String {
+    let count = graph.stalls().len();
+    if !graph.has_shrunk_stalls || count <= STALLS_SHOWN {
+        return String::new();
+    }
+    let switches = count_of(count as u64, "thread switch");
+    format!("{switches} remain, which may only shift the timing; --explain lists them")
+}
+
+fn inputs(output: &RunOutput) -> String {
+    let lines = output
+        .inputs
+        .iter()
+        .map(|input| format!("{} at {}", abridge(&input.value, INPUT_CHARS_MAX), input.caller));
+    section("inputs", &Vec::from_iter(lines))
+}
+
+/// The fields `replay`, `inspect`, `page` and `help`. Also writes the page or the trace.
+fn next_steps(
+    library: LibraryBuild,
+    path: &Path,
+    failure: &Failure,
+    run: Option<ExplainedRun>,
+) -> String {
+    let replay = test_command(&format!("{REPLAY}={}", shell_path(path)));
+    let mut text = String::new();
+    push_field(&mut text, "replay", &replay);
+    push_field(&mut text, "inspect", &format!("{INSPECT}=--explain {replay}"));
+    let others =
+        "that prints all requests and log lines; or use --gdb, or '--files DIR' for the disks";
+    push_field(&mut text, "", others);
+    if let Some(run) = run {
+        let inspect = format!("{INSPECT}=--gdb {replay}");
+        let page = write_page_and_trace(library, path, TraceFile { replay, inspect, run });
+        push_field(&mut text, "page", &page.unwrap_or_else(|error| error.to_text()));
+    }
+    if env::var_os("RUST_BACKTRACE").is_none_or(|value| value == "0") {
+        push_field(&mut text, "help", panic_help(failure));
+    }
+    text
 }
 
 /// Describes a failure of a sweep over a scenario.
@@ -83,14 +111,21 @@ pub(super) fn describe(
     path: &Path,
     report: &FailureReport,
 ) -> String {
-    let FailureText { how, steps, log, next_steps, .. } =
-        FailureText::new(testbed, library, path, report);
     let (failure, seed) = (&report.failure, report.failure.seed);
     // The message of a checker begins with its name.
     let prefix = format!("{}: ", failure.property);
     let message = abridge_values(failure.message.strip_prefix(&prefix).unwrap_or(&failure.message));
     let mut text = format!("seed {seed} violates {prefix}{message}\n");
-    text.extend([steps, log, how, next_steps]);
+    let run = explain_failure(testbed, report);
+    if let Some(run) = &run {
+        let log = run.graph.log_tail(LINES_PER_HOST, LOG_LINES_MAX);
+        text += &key_events(run);
+        if run.graph.events.iter().any(|event| !event.log.is_empty()) {
+            text += &section("last log lines", &run.graph.format_log(&log));
+        }
+        push_field(&mut text, "how", &run.explanation.how);
+    }
+    text += &next_steps(library, path, failure, run);
     let seeds = format!("{SEEDS}={seed}..{}", seed.saturating_add(1));
     push_field(&mut text, "retest", &test_command(&seeds));
     text
@@ -108,94 +143,47 @@ fn explain_failure(testbed: &Testbed, report: &FailureReport) -> Option<Explaine
 }
 
 /// Writes beside the failure file. Returns the path of the page, or the command that draws it.
-fn write_page_or_trace(
+fn write_page_and_trace(
     library: LibraryBuild,
     failure_path: &Path,
     trace: TraceFile,
 ) -> Result<String, CommandError> {
     let failure_path = OutputFile::in_typed_folder(failure_path);
-    let page = failure_path.with_extension("html");
+    let (page, path) = (failure_path.with_extension("html"), failure_path.with_extension("trace"));
+    path.write(trace.to_bytes())?;
     if let Some(draw_page) = library.draw_page {
         page.write(draw_page(trace))?;
         return Ok(shell_path(&page));
     }
-    let path = failure_path.with_extension("trace");
-    path.write(trace.to_bytes())?;
     let page = shell_path(Path::new(page.file_name().unwrap_or_default()));
     Ok(format!("seedbed report {} --html {page}", shell_path(&path)))
 }
 
-fn steps(ExplainedRun { explanation, .. }: &ExplainedRun) -> String {
+fn key_events(ExplainedRun { explanation, graph, .. }: &ExplainedRun) -> String {
     let mut lines = Vec::new();
     for step in &explanation.steps {
-        lines.push(format!("{} {}", seconds(step.time_ns), step.text));
+        lines.push(step_line(step));
+        // The details of a node's steps are the changes of its state, which the page shows.
+        let details = step.details.iter().filter(|_| graph.is_directed_by_test);
+        lines.extend(details.map(|detail| format!("{:9}{detail}", "")));
     }
-    section("key events", &lines)
+    let has_gaps = explanation.steps.iter().any(|step| step.follows_gap);
+    let title = if has_gaps { "key events (`:` follows omitted lines)" } else { "key events" };
+    section(title, &lines)
 }
 
-fn latest_faults(graph: &EventGraph) -> String {
-    let omitted = graph.faults.len().saturating_sub(FAULTS_MAX);
-    let latest = graph.faults[omitted..].iter();
-    let lines = latest.map(|fault| describe_fault(fault, graph.end_ns));
-    section(if omitted == 0 { "faults" } else { "last faults" }, &lines.collect::<Vec<_>>())
+fn step_line(step: &ExplainedStep) -> String {
+    let gap = if step.follows_gap { ':' } else { ' ' };
+    format!("{gap}{:>7} {}", seconds(step.time_ns), step.text)
 }
 
-/// The key events cannot follow a value through a program's files, so they miss a forgotten sync.
-fn latest_losses(graph: &EventGraph) -> String {
-    let mut lines = Vec::new();
-    for event in &graph.events {
-        if let Some(losses) = event.describe_losses() {
-            let (time, host) = (seconds(event.time_ns), &graph.lanes[event.lane].name);
-            lines.push(format!("{time} on {host}, {losses}"));
-        }
-    }
-    let omitted = lines.len().saturating_sub(POWER_FAILURES_MAX);
-    section("changes that were not synced", &lines[omitted..])
-}
-
-/// The switches that shrinking has left. It cannot remove those within a real program.
-fn remaining_switches(graph: &EventGraph) -> String {
-    let mut all = Vec::new();
-    for lane in &graph.lanes {
-        let mut lines = Vec::new();
-        for event in lane.events.iter().map(|index| &graph.events[*index]) {
-            let start = format!("{} {}", seconds(event.time_ns), lane.name);
-            lines.extend(event.stalls.iter().map(|text| format!("{start} {text}")));
-        }
-        if lines.len() > SWITCHES_PER_HOST {
-            lines = vec![format!("{} has {}; the page shows them", lane.name, lines.len())];
-        }
-        all.extend(lines);
-    }
-    section("thread switches", &all)
-}
-
-fn describe_fault(fault: &FaultSpan, end_ns: u64) -> String {
-    let FaultSpan { from_ns, until_ns, ref text, .. } = *fault;
-    let line = format!("{} {text}", seconds(from_ns));
-    let has_ended = from_ns < until_ns && until_ns < end_ns;
-    if has_ended && !text.ends_with(&format!(" for {}", Nanos(until_ns - from_ns).approximate())) {
-        return format!("{line}, ended at {}", seconds(until_ns));
-    }
-    line
-}
-
-/// A talkative host must not displace the lines of the others.
-fn last_log_lines(graph: &EventGraph) -> String {
-    let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
-    let mut lines = Vec::new();
-    for event in graph.events.iter().rev() {
-        for line in event.log.iter().rev() {
-            let count = counts.entry(event.lane).or_default();
-            *count += 1;
-            if *count <= LINES_PER_HOST && lines.len() < LOG_LINES_MAX {
-                let (time, host) = (seconds(event.time_ns), &graph.lanes[event.lane].name);
-                lines.push(format!("{time} {host} {}: {}", line.level, line.text));
-            }
-        }
-    }
-    lines.reverse();
-    section("last log lines", &lines)
+/// Everything that has happened in a failing run, for `--explain`.
+pub(super) fn whole_story(run: &ExplainedRun) -> String {
+    let ExplainedRun { graph, explanation, .. } = run;
+    let log = graph.format_log(&graph.merged_log(Some(explanation)));
+    let stalls = Vec::from_iter(graph.stalls().iter().map(step_line));
+    let parts = [section("all events", &log), section("thread switches", &stalls), key_events(run)];
+    parts.concat() + &explanation.faults.join("\n  ") + "\n"
 }
 
 fn section(title: &str, lines: &[String]) -> String {

@@ -1,11 +1,13 @@
 //! Runs a sweep inside `cargo test`. The crate `seedbed` has the typed interface.
 
 mod cargo_options;
+mod cores;
 mod hunt;
 mod inspect;
 mod message;
 mod problems;
 mod replay;
+mod shrinking;
 mod simulation;
 mod switches;
 mod watch;
@@ -18,13 +20,14 @@ pub use seedbed_interface::TestDefinition;
 use serde_json::{Value, json};
 
 use self::hunt::ViolationHunt;
+pub use self::inspect::INSPECT;
 use self::problems::{DescribeFailure, TestFailure, describe_findings, describe_problems};
 use self::replay::print_uncaptured;
 pub use self::simulation::run_test;
 use self::watch::TestWatch;
 use crate::failure::{Failure, TraceFile};
 use crate::format::{Errors, Setting};
-use crate::harness::machine::{cores, entropy};
+use crate::harness::machine::entropy;
 use crate::harness::{CommandError, Exit, RegressionUse, Sweep, Testbed};
 use crate::load::{Registry, Unit};
 use crate::output::OutputFolder;
@@ -130,7 +133,7 @@ impl TestSweep {
             failure.protocol == unit.protocol
                 && failure.scenario == *unit.for_seed(failure.seed).json
         };
-        inspect_or_replay(&testbed, &plan, &is_own, &describe)?;
+        inspect_or_replay(&testbed, self.library, &plan, &is_own, &describe)?;
 
         // Tests run in parallel, so each has a folder of its own. The path is absolute, because
         // cargo may have been called from another folder.
@@ -142,7 +145,7 @@ impl TestSweep {
         sweep.regressions = RegressionUse::Own;
         sweep.campaign = campaign;
         sweep.requires_reached = self.require_reached;
-        let mut report = sweep.run(&TestWatch::default())?;
+        let mut report = sweep.run(&TestWatch::sharing_cores())?;
         sweep.shrink_regressions(&mut report);
 
         if report.exit() == Exit::Success {
@@ -249,17 +252,18 @@ fn campaign_of_environment() -> Option<String> {
 
 /// The options that the sweeps of all tests share.
 fn options() -> SweepOptions<'static> {
-    SweepOptions { jobs: cores(), patience: PATIENCE, ..SweepOptions::default() }
+    SweepOptions { jobs: cores::cores_of_tests(), patience: PATIENCE, ..SweepOptions::default() }
 }
 
 /// Ends the test if the environment asks for a look inside one run, or for a replay that fails.
 fn inspect_or_replay(
     testbed: &Testbed,
+    library: LibraryBuild,
     plan: &SweepPlan,
     is_own: &dyn Fn(&Failure) -> bool,
     describe: DescribeFailure<'_>,
 ) -> Result<(), TestFailure> {
-    if let Some(text) = inspect::look_inside(testbed, plan, is_own)? {
+    if let Some(text) = inspect::look_inside(testbed, library, plan, is_own)? {
         return Err(TestFailure::Problems(text));
     }
     match replay::replay_if_asked(testbed, is_own, describe)? {

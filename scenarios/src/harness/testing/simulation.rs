@@ -9,28 +9,23 @@ use std::{env, thread};
 
 use seedbed_interface::TestDefinition;
 
-use super::message::{FailureText, profile_folder, test_name};
+use super::message::{describe_effects, describe_simulation, profile_folder, test_name};
 use super::problems::{TestFailure, describe_findings, describe_problems};
 use super::replay::{print_note, print_uncaptured};
-use super::switches::shrink_switches;
+use super::shrinking::shrink_test;
 use super::watch::{TestWatch, run_watched};
 use super::{
     LibraryBuild, ScenarioSource, TestSweep, campaign_of_environment, inspect_or_replay, options,
 };
-use crate::failure::shrink::{ShrinkOptions, shrink};
-use crate::failure::{Failure, FailureReport};
+use crate::failure::Failure;
 use crate::harness::files::save_failure;
-use crate::harness::text::push_field;
 use crate::harness::{CommandError, Exit, RegressionUse, Sweep, Testbed};
-use crate::load::{Registry, ScenarioLoader};
+use crate::load::{Registry, Unit};
 use crate::output::OutputFolder;
 use crate::run::{RunOutput, RunRecord, TOO_SLOW, Warning};
 use crate::sweep::{SweepOptions, SweepPlan, SweepReport, trace_failure};
-use crate::util::text::{count_of, seconds};
+use crate::util::text::count_of;
 
-/// A limit on time would make the message depend on the machine.
-const SHRINKING: ShrinkOptions<'_> =
-    ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1, stop: None };
 /// The number of seeds that run twice. Only a defect of the runtime could make them differ.
 const REPEATED: u64 = 1;
 /// An unoptimised test that takes this long says how to speed it up. For a shorter test, the
@@ -89,8 +84,9 @@ fn run(test: &TestSweep, campaign: Option<String>) -> Result<(), TestFailure> {
     let unit = &plan.units[0];
     let is_own = |failure: &Failure| failure.scenario["name"] == unit.json["name"];
     let describe_file =
-        |path: &Path, report: &_| describe(&testbed, test.library, path, report, "");
-    inspect_or_replay(&testbed, &plan, &is_own, &describe_file)?;
+        |path: &Path, report: &_| describe_simulation(&testbed, test.library, path, report, "");
+    inspect_or_replay(&testbed, test.library, &plan, &is_own, &describe_file)?;
+    let watch = TestWatch::sharing_cores();
     let first_run = run_first_seed(&testbed, &plan)?;
 
     // The test reports one failure, so it stops there, and saves only that one after shrinking it.
@@ -101,7 +97,7 @@ fn run(test: &TestSweep, campaign: Option<String>) -> Result<(), TestFailure> {
         if campaign.is_some() { RegressionUse::Own } else { RegressionUse::OwnOrStop };
     sweep.campaign = campaign;
     sweep.finished_run = Some(Box::new(first_run));
-    let mut report = sweep.run(&TestWatch::default())?;
+    let mut report = sweep.run(&watch)?;
     warn_of_gaps(&report);
     if report.exit() == Exit::Success {
         sweep.shrink_regressions(&mut report);
@@ -155,9 +151,11 @@ fn warn_of_gaps(report: &SweepReport) {
 /// The test harness shows this only with `--nocapture` or `--show-output`.
 fn print_pass(report: &SweepReport) {
     let seeds = count_of(report.summary.pass, "seed");
+    let faults = report.tallies[0].faults.iter();
+    let faults = describe_effects(faults.map(|(kind, tally)| (kind.as_str(), tally.times)));
     eprintln!(
         "{}: {seeds} passed; checked for panics, errors and hangs, and any assertions and \
-         recorded histories",
+         recorded histories\n  faults     {faults}",
         test_name()
     );
 }
@@ -180,41 +178,30 @@ fn shrink_and_describe(
     let testbed = sweep.testbed;
     let unit = &sweep.plan.units[0];
     let build = testbed.build()?;
-    let (_, mut report) = trace_failure(testbed, unit, seed, &build);
+    let traced = trace_failure(testbed, unit, seed, &build);
     let record = sweep.regressions_folder().expect("a test uses the record");
-    match record.add(vec![&report.failure], &TestWatch::default()) {
+    match record.add(vec![&traced.1.failure], &TestWatch::default()) {
         Ok(entries) => sweep_report.execution.recorded = entries,
         Err(error) => sweep_report.add_write_error(error.to_text()),
     }
-    let mut summary = String::new();
-    if let Some(shrunk) = shrink(&testbed.runner, &report.failure, None, SHRINKING, &mut |_| ())
-        && shrunk.after.random_faults() < shrunk.before.random_faults()
-        && let Some(smaller) = testbed.prepare(&shrunk.after.scenario, &unit.protocol)
-    {
-        (_, report) = trace_failure(testbed, &smaller, seed, &build);
-        let before = count_of(shrunk.before.random_faults() as u64, "random fault");
-        let (after, runs) = (shrunk.after.random_faults(), count_of(shrunk.runs, "run"));
-        summary = format!("from {before} to {after}, in {runs}");
-    }
-    if let Some(smaller) = shrink_switches(testbed, &report.failure) {
-        (_, report) = trace_failure(testbed, &smaller, seed, &build);
-    }
+    let (report, summary) = shrink_test(testbed, &build, traced);
     let path = save_failure(&failure_folder(), &unit.file_stem, &report.failure)?;
-    Ok(describe(testbed, library, &path, &report, &summary))
+    Ok(describe_simulation(testbed, library, &path, &report, &summary))
 }
 
-fn describe(
+/// Shrinks the failure of a file further, saves the result, and describes it.
+pub(super) fn shrink_stored(
     testbed: &Testbed,
     library: LibraryBuild,
-    path: &Path,
-    report: &FailureReport,
-    shrinking: &str,
-) -> String {
-    let FailureText { steps, faults, losses, switches, log, next_steps, .. } =
-        FailureText::new(testbed, library, path, report);
-    let Failure { message, seed, virtual_time_ns, .. } = &report.failure;
-    let mut text = format!("{message}\n\n{steps}{log}{faults}{losses}{switches}");
-    push_field(&mut text, "seed", &format!("{seed}, which fails at {}", seconds(*virtual_time_ns)));
-    push_field(&mut text, "shrunk", shrinking);
-    text + &next_steps
+    unit: &Unit,
+    seed: u64,
+) -> Result<String, CommandError> {
+    let build = testbed.build()?;
+    let traced = trace_failure(testbed, unit, seed, &build);
+    if !traced.0.record.is_kept() {
+        return Ok(format!("seed {seed} does not fail, so there is nothing to shrink\n"));
+    }
+    let (report, summary) = shrink_test(testbed, &build, traced);
+    let path = save_failure(&failure_folder(), &unit.file_stem, &report.failure)?;
+    Ok(describe_simulation(testbed, library, &path, &report, &summary))
 }

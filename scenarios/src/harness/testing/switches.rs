@@ -3,38 +3,46 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use seedbed_interface::{KEPT_SWITCHES_PARAM, SWITCH_GROUPS};
+use seedbed_interface::{CHOICE_SEED_PARAM, KEPT_SWITCHES_PARAM, SWITCH_GROUPS};
 use serde_json::json;
 
-use crate::failure::{Build, Failure};
-use crate::harness::Testbed;
-use crate::load::{ScenarioLoader, Unit};
-use crate::sweep::trace_failure;
+use super::shrinking::TestShrinker;
 
 /// The search halves a range of groups this many times. Each takes one or two runs.
 const SPLITS_MAX: usize = 30;
+/// The number of other timings with which the same faults are tried without any switch.
+const TIMINGS_MAX: u64 = 30;
 
-/// A scenario that fails in the same way, with fewer switches.
-pub(super) fn shrink_switches(testbed: &Testbed, failure: &Failure) -> Option<Unit> {
-    let unit_with = |groups: &[&Range<u32>]| {
-        let mut scenario = failure.scenario.clone();
+/// Removes the switches that the failure can do without.
+pub(super) fn shrink_switches(shrinker: &mut TestShrinker<'_>) {
+    let (mut scenario, seed) = (shrinker.scenario(), shrinker.report.failure.seed);
+    scenario["params"][KEPT_SWITCHES_PARAM] = json!([]);
+    if shrinker.keep_if_failing(&scenario, seed) {
+        return;
+    }
+    // A switch often only moves a request into a fault, as a slower packet would. But a test with
+    // workers looks for races, which its switches explain best.
+    if scenario["params"]["worker_threads"].is_null() {
+        let mut retimed = scenario.clone();
+        if retimed["params"][CHOICE_SEED_PARAM].is_null() {
+            retimed["params"][CHOICE_SEED_PARAM] = json!(seed);
+        }
+        if (0..TIMINGS_MAX).any(|other| shrinker.keep_if_failing(&retimed, other)) {
+            return;
+        }
+    }
+    halve_groups(|groups| {
         scenario["params"][KEPT_SWITCHES_PARAM] = json!(groups);
-        testbed.prepare(&scenario, &failure.protocol)
-    };
-    let fails_with = |groups: &[&Range<u32>]| {
-        let Some(unit) = unit_with(groups) else { return false };
-        let (output, report) = trace_failure(testbed, &unit, failure.seed, &Build::default());
-        output.record.violates(&failure.property) && report.failure.signature == failure.signature
-    };
-    unit_with(&Vec::from_iter(&needed_groups(fails_with)))
+        shrinker.keep_if_failing(&scenario, seed)
+    });
 }
 
-fn needed_groups(fails_with: impl Fn(&[&Range<u32>]) -> bool) -> VecDeque<Range<u32>> {
+/// Tries fewer and fewer groups. The last ones that fail are the result.
+fn halve_groups(mut fails_with: impl FnMut(&[&Range<u32>]) -> bool) {
     // Invariant: the run fails with these ranges, and the first is the longest.
     let mut kept = VecDeque::new();
-    if !fails_with(&[]) {
-        kept.push_back(0..SWITCH_GROUPS);
-    }
+    kept.push_back(0..SWITCH_GROUPS);
+    fails_with(&[&kept[0]]);
     for _ in 0..SPLITS_MAX {
         let Some(range) = kept.front().filter(|range| range.len() > 1).cloned() else { break };
         kept.pop_front();
@@ -45,5 +53,4 @@ fn needed_groups(fails_with: impl Fn(&[&Range<u32>]) -> bool) -> VecDeque<Range<
             None => kept.extend(halves),
         }
     }
-    kept
 }

@@ -1,7 +1,7 @@
 //! Names failing and slow seeds at once, because a test runner may kill a test before it ends.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
@@ -9,6 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use super::SEEDS;
+use super::cores::{CoreShare, cores_of_tests};
+use super::message::profile_folder;
 use super::replay::print_note;
 use crate::harness::outcome::describe_violation;
 use crate::harness::text::escape;
@@ -24,6 +26,16 @@ const SLOW_RUN: Duration = Duration::from_secs(3);
 pub(super) struct TestWatch {
     named: Mutex<BTreeSet<Job>>,
     slowest: Mutex<SlowestRun>,
+    share: Option<CoreShare>,
+}
+
+impl TestWatch {
+    /// A watch that leaves cores to the other tests, as long as it exists.
+    pub(super) fn sharing_cores() -> TestWatch {
+        let join =
+            |folder: PathBuf| CoreShare::join(&folder.join("seedbed-tests"), cores_of_tests());
+        TestWatch { share: profile_folder().map(join), ..TestWatch::default() }
+    }
 }
 
 /// The slowest run that has ended. If all seeds of a test are slow, as with a real database, only
@@ -60,6 +72,10 @@ impl SweepObserver for TestWatch {
     }
 
     fn finished(&self, _: Progress) {}
+
+    fn jobs_now(&self) -> usize {
+        self.share.as_ref().map_or(usize::MAX, CoreShare::jobs)
+    }
 
     fn found(&self, unit: &Unit, record: &RunRecord) {
         eprintln!("found: {} {}", unit.scenario.name, escape(&describe_violation(record)));

@@ -69,6 +69,8 @@ fn crowded() -> ExplainedRun {
         lanes: Vec::new(),
         from_ns: 0,
         until_ns: 0,
+        planned_until_ns: None,
+        is_one_way: false,
         source: None,
         is_needed: None,
         is_in_needed_group: false,

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::run::exit_of;
 use crate::excerpt::last_log_lines;
+use crate::flags::test_failure::TestErrand;
 use crate::flags::{NamedRun, OneRunArgs, VerboseFlag, with_note};
 use crate::reruns::Reruns;
 use crate::text::{describe_other_result, indented, seconds};
@@ -31,6 +32,7 @@ pub struct ExplainArgs {
 impl ExplainArgs {
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
         self.verbose.check(console)?;
+        self.run.refer_to_test(testbed, TestErrand::Explain)?;
         let NamedRun { unit, seed, stored, .. } = self.run.load(testbed, console)?;
         let explained = explain(&Reruns::new(testbed, console, "explaining"), &unit, seed);
         let Some(explained) = explained else {

@@ -19,6 +19,7 @@ use seedbed_scenarios::sweep::{SweepReport, holds_results};
 use serde_json::{Value, json};
 
 use crate::files::{expect_kind, read_results, write_file};
+use crate::flags::test_failure::trace_beside;
 use crate::flags::{
     DESTINATIONS, NamedRun, OUTPUT, OutputFlags, RunFlags, StoredFailure, with_note,
 };
@@ -137,6 +138,7 @@ impl ReportArgs {
     ) -> Result<Vec<PageRun>, CommandError> {
         if let [path] = &self.paths[..]
             && !self.run.is_used()
+            && let path = &trace_beside(testbed, path).unwrap_or_else(|| path.clone())
             && testbed.kind_of(path) == Some(FileKind::Trace)
         {
             let trace = TraceFile::read(path).map_err(|why| CommandError::bad_file(path, why))?;

@@ -19,6 +19,7 @@ use seedbed_scenarios::run::RunOptions;
 use seedbed_scenarios::util::text::count_of;
 use serde_json::json;
 
+use crate::flags::test_failure::TestErrand;
 use crate::flags::{JobsFlag, OneRunArgs, OutputFlags, StoredFailure, TimeLimitFlag, with_note};
 use crate::pages::{ShrunkRun, write_page};
 use crate::pasteable::permissions;
@@ -77,6 +78,7 @@ impl ShrinkArgs {
     }
 
     pub fn execute(&self, testbed: &Testbed, console: &Console) -> Result<Exit, CommandError> {
+        self.run.refer_to_test(testbed, TestErrand::Shrink)?;
         let run = self.run.load(testbed, console)?;
         self.claim_output()?;
         let (unit, is_new) = (run.unit.clone(), run.stored.is_none());

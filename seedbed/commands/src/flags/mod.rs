@@ -6,6 +6,7 @@ mod many_runs;
 mod one_run;
 mod output;
 mod selection;
+pub(crate) mod test_failure;
 
 use clap::Arg;
 

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::format::FileKind;
-use seedbed_scenarios::harness::testing::{REPLAY, TEST_PROTOCOL};
+use seedbed_scenarios::harness::testing::TEST_PROTOCOL;
 use seedbed_scenarios::load::Unit;
 use seedbed_scenarios::run::programs::option_for;
 use seedbed_scenarios::sweep::trace_failure;
 use serde_json::Value;
 
+use super::test_failure::{TestErrand, refer_to_test};
 use super::{SCENARIO, ScenarioOverrides, Selection};
 use crate::files::{failures_folder, read_failure, save_failure};
 use crate::filters;
@@ -75,6 +76,11 @@ impl OneRunArgs {
     /// have one protocol.
     pub fn load(&self, testbed: &Testbed, console: &Console) -> Result<NamedRun, CommandError> {
         NamedRun::only(self.load_all(testbed, console, FileKind::Failure)?)
+    }
+
+    /// Fails with the command for this errand, if the file is the failure of a test.
+    pub fn refer_to_test(&self, testbed: &Testbed, errand: TestErrand) -> Result<(), CommandError> {
+        self.file.as_ref().map_or(Ok(()), |path| refer_to_test(testbed, path, errand))
     }
 
     /// Another command on the same file, with the same overrides and permissions. It has no seed.
@@ -153,14 +159,8 @@ impl RunFlags {
         for note in &failure.migration_notes {
             console.print_stderr(&format!("note: {}: {note}\n", path.display()));
         }
-        let is_known = testbed.runner.registry.protocol(&failure.protocol).is_some();
-        if failure.protocol == TEST_PROTOCOL && !is_known {
-            let problem = format!(
-                "this is the failure of a simulation test, which only that test can run: use \
-                 `{REPLAY}={} cargo test`",
-                shell_path(path)
-            );
-            return Err(CommandError::bad_file(path, problem));
+        if failure.protocol == TEST_PROTOCOL {
+            refer_to_test(testbed, path, TestErrand::Replay)?;
         }
         let unit = testbed.unit_of_failure(path, &failure)?;
         // A service fails without its files too, which would look like a bug of the application.

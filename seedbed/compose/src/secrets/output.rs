@@ -36,6 +36,8 @@ pub(super) fn mask_output(masker: &Masker, output: &mut RunOutput) {
         inspected,
         // Only a simulated protocol has output files.
         files: _,
+        // Only the code of a test draws inputs.
+        inputs: _,
         // These have only numbers, and texts of the scenario.
         crash_points: _,
         host_names: _,
@@ -53,6 +55,9 @@ pub(super) fn mask_output(masker: &Masker, output: &mut RunOutput) {
         // Timers are most of a trace, and have only our own words.
         if !matches!(line.what, TraceKind::TimerSet | TraceKind::TimerFired) {
             masker.mask_all([&mut line.text]);
+        }
+        for change in line.lost.iter_mut().flat_map(|lost| &mut lost.changes) {
+            masker.mask_all(change.from.iter_mut().chain([&mut change.path]));
         }
         for change in &mut line.changed {
             masker.mask_all(change.before.iter_mut().chain(&mut change.after));

@@ -164,6 +164,21 @@ fn an_entry_of_the_record_still_fails_a_sweep() {
 }
 
 #[test]
+fn the_entry_of_a_tokio_test_leads_to_the_command_that_runs_it() {
+    let folder = copy_of("56be193a", true);
+    let entry = "tokio/seedbed-regressions/\
+                 attribute-stored-the_counter_survives-node-panicked-b74af08b.json";
+    for (command, start) in [
+        ("explain", "`SEEDBED_INSPECT=--explain SEEDBED_REPLAY="),
+        ("shrink", "`SEEDBED_INSPECT=--shrink SEEDBED_REPLAY="),
+        ("report --html page.html", "`SEEDBED_REPLAY="),
+    ] {
+        let text = run(folder.path(), &format!("{command} {entry}"), 2);
+        assert_has(&text, &[start, "cargo test -- --exact stored::the_counter_survives`"]);
+    }
+}
+
+#[test]
 fn results_keep_their_verdicts_and_their_figures() {
     for commit in COMMITS {
         let folder = copy_of(commit, false);

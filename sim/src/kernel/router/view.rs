@@ -19,6 +19,11 @@ impl<'a> NetworkView<'a> {
         self.core.network.is_cut(from, to)
     }
 
+    /// Whether the two have ever had a connection.
+    pub fn have_met(self, one: NodeId, other: NodeId) -> bool {
+        self.core.network.contacts.contains(one, other)
+    }
+
     /// Whether a [`KernelFault::Message`](crate::control::KernelFault::Message) has matched its
     /// target message.
     pub fn rule_met(self, hold: HoldId) -> bool {

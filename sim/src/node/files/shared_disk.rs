@@ -96,6 +96,10 @@ impl SharedDisk {
         self.with_disk(Disk::take_change_kinds)
     }
 
+    pub(crate) fn take_refused_write(&self) -> Option<crate::disk::DiskError> {
+        self.with_disk(Disk::take_refused_write)
+    }
+
     /// With `has_survivor`, a user keeps running, and may have lost files open.
     pub(crate) fn fail_power(
         &self,

@@ -125,8 +125,11 @@ impl Injection<'_> {
         let span = self.active.log.open_span(kind, cause, self.world);
         let mut fault =
             ActiveFault { kind, text, since: now, span, holds: BTreeMap::new(), phases: None };
+        let span = &mut self.active.log.spans[span];
+        span.planned_until = lasts.map(|lasts| now.saturating_add(lasts.duration()));
         for (id, hold) in holds {
-            self.active.log.spans[span].exposure.add(id, &hold);
+            span.exposure.add(id, &hold);
+            span.is_one_way |= hold.is_one_way_cut();
             fault.insert((id, hold));
         }
         self.active.latest += 1;

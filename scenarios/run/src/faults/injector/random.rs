@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use seedbed_format::{FaultKind, FaultSpec, Nanos, RandomFaults};
-use seedbed_sim::SimTime;
+use seedbed_sim::{NodeId, SimTime};
 use serde_json::{Value, json};
 
 use super::FaultInjector;
@@ -14,6 +14,19 @@ use crate::faults::rare_events::Strike;
 use crate::faults::targets::chosen::ChosenFault;
 use crate::setup::build::duration;
 use crate::world::World;
+
+/// What decides the target of a random fault.
+#[derive(Clone, Copy)]
+enum DrawAim<'a> {
+    Anywhere,
+    /// The event for which it has waited.
+    Event(Strike),
+    /// A moment that a host of a test has reached.
+    Moment {
+        name: &'a str,
+        host: NodeId,
+    },
+}
 
 impl FaultInjector {
     /// Fires a random fault, or retries later if it cannot affect any host now.
@@ -32,7 +45,9 @@ impl FaultInjector {
             }
             return;
         }
-        if self.fire_draw(draw, None, world) == FireResult::NoEffect && world.now() < deadline {
+        if self.fire_draw(draw, DrawAim::Anywhere, world) == FireResult::NoEffect
+            && world.now() < deadline
+        {
             self.plan.agenda.schedule(world, world.now() + POLL, Action::Draw { draw, deadline });
         }
     }
@@ -60,15 +75,25 @@ impl FaultInjector {
         // An omitted fault still waits for its event, because the next fault may follow it.
         if as_random(&state.fault).includes(drawn.number) {
             let is_stable = world.now() < state.stable_until;
-            if is_stable || self.fire_draw(draw, Some(strike), world) == FireResult::NoEffect {
+            if is_stable
+                || self.fire_draw(draw, DrawAim::Event(strike), world) == FireResult::NoEffect
+            {
                 return self.plan.random.await_rare_event(draw);
             }
         }
         self.plan.random.follow(strike);
     }
 
-    /// Tries to fire a random fault now, at the target of `strike` or else at any target.
-    fn fire_draw(&mut self, draw: usize, strike: Option<Strike>, world: &mut World) -> FireResult {
+    /// Fires the faults that have waited for this moment of a test.
+    pub(crate) fn on_moment(&mut self, name: &str, host: NodeId, world: &mut World) {
+        for draw in self.plan.of_test.take_due(name, world.now()) {
+            self.fire_draw(draw, DrawAim::Moment { name, host }, world);
+        }
+    }
+
+    /// Tries to fire a random fault now.
+    fn fire_draw(&mut self, draw: usize, aim: DrawAim<'_>, world: &mut World) -> FireResult {
+        let role_holders = Vec::from_iter(self.plan.of_test.roles.values().flatten().copied());
         let (mut injection, faults, random_draws) = self.split(world);
         let drawn = &mut random_draws.draws[draw];
         let state = &mut faults[drawn.fault_id];
@@ -80,11 +105,18 @@ impl FaultInjector {
         let random = as_random(&state.fault);
         let pool = injection.resolver(&mut drawn.rng).pool_of(random);
         let mut resolver = injection.resolver(&mut drawn.rng);
-        let chosen = match strike {
-            Some(strike) => {
+        let chosen = match aim {
+            DrawAim::Event(strike) => {
                 resolver.target_strike(random, strike, (drawn.kind, drawn.lasts), &pool)
             }
-            None => resolver.target_random(random, drawn.kind, &pool),
+            DrawAim::Moment { name, host } => {
+                resolver.target_moment(random, drawn.kind, name, host, &pool)
+            }
+            DrawAim::Anywhere if random.of_test.is_some() => {
+                let pool = resolver.favourites(pool, &role_holders, drawn.is_long);
+                resolver.target_in_test(random, drawn.kind, drawn.is_long, &pool)
+            }
+            DrawAim::Anywhere => resolver.target_random(random, drawn.kind, &pool),
         };
         let Some(ChosenFault { effect, bodies }) = chosen else { return FireResult::NoEffect };
         let result = injection.fire_chosen(effect, &firing, drawn.lasts, &mut drawn.rng);

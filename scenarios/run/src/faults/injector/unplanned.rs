@@ -23,9 +23,10 @@ impl FaultInjector {
         let source = FaultSource { entry: self.plan.faults.len(), ..FaultSource::default() };
         // It may come at a random moment, so one run without an effect is normal.
         let fault_id = self.plan.add_fault(fault, path.to_owned(), source, true);
-        if let FaultSpec::Random(random) = fault {
-            let FaultPlan { faults, random: draws, streams, agenda, .. } = &mut self.plan;
-            draws.draw_from_now(fault_id, random, &mut faults[fault_id], streams, agenda, world);
+        if let FaultSpec::Random(_) = fault {
+            let FaultPlan { faults, random, of_test, streams, agenda, .. } = &mut self.plan;
+            let state = &faults[fault_id];
+            of_test.generate(fault_id, state, &mut random.draws, streams, agenda, world);
             return fault_id;
         }
         if let FaultSpec::Heal(Heal { select: None, kinds: None, .. }) = fault {
@@ -42,6 +43,11 @@ impl FaultInjector {
         injection.keep_down(fault, &firing, earlier, &mut state.rng.clone());
         self.topology.members = members;
         fault_id
+    }
+
+    /// Makes the random faults of a test prefer these hosts.
+    pub(crate) fn assign_role(&mut self, name: &str, hosts: &[NodeId]) {
+        self.plan.of_test.roles.insert(name.to_owned(), hosts.to_vec());
     }
 
     /// Ends a fault, and cancels the further faults that it would cause.

@@ -29,10 +29,12 @@ pub(crate) struct Draw {
     pub(crate) lasts: Nanos,
     /// A separate stream for choosing the target, independent of other faults.
     pub(crate) rng: Rng,
+    /// Whether it is one of a test's long faults.
+    pub(crate) is_long: bool,
     /// The events that it waits for, if it has a `trigger`.
-    trigger: Option<RandomTrigger>,
+    pub(super) trigger: Option<RandomTrigger>,
     /// Whether it starts to wait for its event when the previous fault fires, and not at a time.
-    follows_previous: bool,
+    pub(super) follows_previous: bool,
 }
 
 /// The faults that all `random` entries of a run have generated.
@@ -40,8 +42,6 @@ pub(crate) struct Draw {
 pub(crate) struct RandomDraws {
     pub(crate) draws: Vec<Draw>,
     event_watch: Rc<RefCell<EventWatch>>,
-    /// The number of faults that [`RandomDraws::draw_from_now`] has generated.
-    unplanned: u32,
 }
 
 impl RandomDraws {
@@ -88,46 +88,11 @@ impl RandomDraws {
                 kind,
                 lasts,
                 rng: own,
+                is_long: false,
                 trigger: random.trigger.clone(),
                 follows_previous,
             });
             if !follows_previous {
-                schedule_draw(self.draws.len() - 1, at, agenda, world);
-            }
-        }
-    }
-
-    /// Generates the faults that a test starts now. The test may end long before `until`, so fault
-    /// `k` of `n` is due within the share `(k / n)^3` of that time.
-    pub(crate) fn draw_from_now(
-        &mut self,
-        fault_id: usize,
-        random: &RandomFaults,
-        state: &mut FaultState,
-        streams: &Streams,
-        agenda: &mut Agenda,
-        world: &mut World,
-    ) {
-        let mut rng = state.rng.clone();
-        let count = rng.range(u64::from(random.times.0)..u64::from(random.times.1) + 1);
-        for position in 1..=count {
-            let (offset, kind, lasts) = draw_one(&mut rng, random, Nanos::ZERO);
-            let offset =
-                u128::from(offset.0) * u128::from(position).pow(3) / u128::from(count).pow(3);
-            self.unplanned += 1;
-            let number = self.unplanned;
-            if random.includes(number) {
-                let rng = state.stream(streams, position);
-                self.draws.push(Draw {
-                    fault_id,
-                    number,
-                    kind,
-                    lasts,
-                    rng,
-                    trigger: random.trigger.clone(),
-                    follows_previous: false,
-                });
-                let at = Nanos(agenda.offset_of(world.now()).0 + offset as u64);
                 schedule_draw(self.draws.len() - 1, at, agenda, world);
             }
         }
@@ -198,13 +163,17 @@ impl Draw {
     }
 }
 
-fn schedule_draw(draw: usize, at: Nanos, agenda: &mut Agenda, world: &mut World) {
+pub(super) fn schedule_draw(draw: usize, at: Nanos, agenda: &mut Agenda, world: &mut World) {
     let at = agenda.time_of(at).max(world.now());
     agenda.schedule(world, at, Action::Draw { draw, deadline: at + SELECTOR_TIMEOUT });
 }
 
 /// Chooses the time, kind and duration of a fault.
-fn draw_one(rng: &mut Rng, random: &RandomFaults, earliest: Nanos) -> (Nanos, RandomKind, Nanos) {
+pub(super) fn draw_one(
+    rng: &mut Rng,
+    random: &RandomFaults,
+    earliest: Nanos,
+) -> (Nanos, RandomKind, Nanos) {
     let at = draw_between(rng, earliest, random.until);
     let kind = random.kinds[rng.below(random.kinds.len() as u64) as usize];
     (at, kind, draw_between(rng, random.duration.0, random.duration.1))

@@ -6,6 +6,7 @@ pub(crate) mod draws;
 mod findings;
 pub(crate) mod quiet;
 pub(crate) mod state;
+pub(crate) mod test_draws;
 
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use seedbed_sim::{SimTime, VecMap};
 use self::draws::RandomDraws;
 use self::quiet::QuietPeriods;
 use self::state::FaultState;
+use self::test_draws::TestDraws;
 use super::agenda::{Action, Agenda, Scheduled};
 use super::firing::{SELECTOR_TIMEOUT, WRITE_TIMEOUT};
 use crate::setup::build::duration;
@@ -34,6 +36,7 @@ pub(crate) struct FaultPlan {
     /// Pending triggers: the fault id and the delay, by watch id.
     watched: VecMap<u64, (usize, Duration)>,
     pub(super) random: RandomDraws,
+    pub(super) of_test: TestDraws,
     pub(super) quiet: QuietPeriods,
     /// The milestone or quiet period that has brought the heal forward, in words.
     healed_by: Option<String>,
@@ -199,6 +202,7 @@ impl FaultPlan {
             Action::Roll { firing, .. } => is_chosen(firing.fault_id),
             _ => false,
         });
+        self.of_test.waiting.retain(|fault| !is_chosen(self.random.draws[fault.draw].fault_id));
     }
 
     pub(crate) fn has_healed_early(&self) -> bool {

@@ -6,6 +6,7 @@
 pub(crate) mod chosen;
 mod disks;
 pub(crate) mod hosts;
+mod in_test;
 mod network;
 mod partitions;
 mod random;

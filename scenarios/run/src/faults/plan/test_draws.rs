@@ -1,0 +1,138 @@
+//! The random faults that the code of a test starts. They come in three groups:
+//!
+//! - The *usual* ones are densest at the start, because the test may end long before `until`.
+//! - A few *long* partitions and pauses outlast a lease or an election.
+//! - Two wait for a *moment* that the test names.
+//!
+//! All faults of a run have consecutive numbers, by which shrinking omits them.
+
+use seedbed_format::{FaultSpec, Nanos, RandomFaults, RandomKind};
+use seedbed_sim::rng::{Rng, Streams, hash_name, mix};
+use seedbed_sim::{NodeId, SimTime, VecMap};
+
+use super::draws::{Draw, draw_one, schedule_draw};
+use super::state::FaultState;
+use crate::faults::agenda::Agenda;
+use crate::world::World;
+
+/// The kinds of long faults, as far as the test allows them. A partition has more shapes to try.
+const LONG_KINDS: [RandomKind; 3] =
+    [RandomKind::Partition, RandomKind::Partition, RandomKind::Pause];
+/// A third of the seeds have no long fault, which leaves more time for work between short ones.
+const LONG_COUNTS: [u64; 6] = [0, 0, 1, 2, 2, 3];
+const MOMENT_COUNT: u64 = 2;
+
+/// What a test has said about its random faults.
+#[derive(Default)]
+pub(crate) struct TestDraws {
+    /// The number of faults so far, including the omitted ones.
+    count: u32,
+    /// The present holders of each role.
+    pub(crate) roles: VecMap<String, Vec<NodeId>>,
+    /// How often each moment has come.
+    moments: VecMap<String, u64>,
+    pub(super) waiting: Vec<WaitingDraw>,
+}
+
+/// A fault that waits for a moment.
+pub(super) struct WaitingDraw {
+    pub(super) draw: usize,
+    until: SimTime,
+    /// Decides at each moment, independently of the other faults.
+    salt: u64,
+}
+
+/// The time of a fault.
+#[derive(Clone, Copy)]
+enum DueTime {
+    /// After this delay.
+    Usual(Nanos),
+    /// The same, for a long fault.
+    Long(Nanos),
+    AtMoment,
+}
+
+impl TestDraws {
+    /// The faults that fire at this moment. Its `n`th occurrence fires each with a chance of
+    /// `1 / (n + 2)`, so that a frequent moment does not use them all up at the start.
+    pub(crate) fn take_due(&mut self, moment: &str, now: SimTime) -> Vec<usize> {
+        let count = self.moments.entry(moment.to_owned()).or_default();
+        *count += 1;
+        let (word, odds) = (mix(hash_name(moment), *count), *count + 2);
+        let is_due = |fault: &mut WaitingDraw| {
+            now <= fault.until && mix(fault.salt, word).is_multiple_of(odds)
+        };
+        self.waiting.extract_if(.., is_due).map(|fault| fault.draw).collect()
+    }
+
+    /// Generates the faults of a `random` that a test starts now, and adds them to `draws`.
+    pub(crate) fn generate(
+        &mut self,
+        fault_id: usize,
+        state: &FaultState,
+        draws: &mut Vec<Draw>,
+        streams: &Streams,
+        agenda: &mut Agenda,
+        world: &mut World,
+    ) {
+        let FaultSpec::Random(random) = &state.fault else { return };
+        let faults = choose_faults(random, &mut state.rng.clone());
+        let start = agenda.offset_of(world.now());
+        for (position, (due, kind, lasts)) in (1..).zip(faults) {
+            self.count += 1;
+            let number = self.count;
+            if !random.includes(number) {
+                continue;
+            }
+            let mut rng = state.stream(streams, position);
+            let draw = draws.len();
+            if let DueTime::Usual(delay) | DueTime::Long(delay) = due {
+                schedule_draw(draw, Nanos(start.0 + delay.0), agenda, world);
+            } else {
+                let until = world.now().saturating_add(random.until.duration());
+                self.waiting.push(WaitingDraw { draw, until, salt: rng.next() });
+            }
+            draws.push(Draw {
+                fault_id,
+                number,
+                kind,
+                lasts,
+                rng,
+                is_long: matches!(due, DueTime::Long(_)),
+                trigger: None,
+                follows_previous: false,
+            });
+        }
+    }
+}
+
+/// The time, the kind and the duration of each fault.
+fn choose_faults(random: &RandomFaults, rng: &mut Rng) -> Vec<(DueTime, RandomKind, Nanos)> {
+    let mut faults = Vec::new();
+    let count = rng.range(u64::from(random.times.0)..u64::from(random.times.1) + 1);
+    for position in 1..=count {
+        // Fault `k` of `n` is due within the share `(k / n)^3` of the time.
+        let (delay, kind, lasts) = draw_one(rng, random, Nanos::ZERO);
+        let delay = u128::from(delay.0) * u128::from(position).pow(3) / u128::from(count).pow(3);
+        faults.push((DueTime::Usual(Nanos(delay as u64)), kind, lasts));
+    }
+    let Some(settings) = random.of_test else { return faults };
+
+    let kinds = Vec::from_iter(LONG_KINDS.into_iter().filter(|kind| random.kinds.contains(kind)));
+    if let Some(duration) = settings.long.filter(|_| !kinds.is_empty()) {
+        // The system needs time to find a leader before, and the test to notice a stale one after.
+        let (from, until) = (Nanos(random.until.0 / 20), Nanos(random.until.0 / 3 * 2));
+        let long = RandomFaults { kinds, duration, until, ..RandomFaults::default() };
+        for _ in 0..*rng.pick(&LONG_COUNTS).expect("the list has items") {
+            let (delay, kind, lasts) = draw_one(rng, &long, from);
+            faults.push((DueTime::Long(delay), kind, lasts));
+        }
+    }
+    for _ in 0..MOMENT_COUNT {
+        let (_, kind, lasts) = draw_one(rng, random, Nanos::ZERO);
+        // A moment is most often a point at which a crash would hurt.
+        let is_crash = random.kinds.contains(&RandomKind::Crash) && rng.below(2) == 0;
+        faults.push((DueTime::AtMoment, if is_crash { RandomKind::Crash } else { kind }, lasts));
+    }
+    faults
+}

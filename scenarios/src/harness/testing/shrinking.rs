@@ -1,0 +1,122 @@
+//! Makes the failure of a `#[seedbed::test]` smaller: its faults, its inputs and its switches.
+
+use seedbed_interface::{COMPLICATE, INPUT_STEPS_PARAM, SIMPLIFY};
+use serde_json::{Value, json};
+
+use super::switches::shrink_switches;
+use crate::failure::shrink::{ShrinkOptions, shrink};
+use crate::failure::{Build, FailureReport};
+use crate::harness::Testbed;
+use crate::load::ScenarioLoader;
+use crate::run::RunOutput;
+use crate::sweep::trace_failure;
+use crate::util::text::count_of;
+
+/// A limit on time would make the message depend on the machine.
+const FAULT_BUDGET: ShrinkOptions<'_> =
+    ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1, stop: None };
+/// The most runs for all inputs together.
+const INPUT_RUNS_MAX: u64 = 400;
+
+/// The smallest failure so far.
+pub(super) struct TestShrinker<'a> {
+    testbed: &'a Testbed,
+    build: &'a Build,
+    pub(super) report: FailureReport,
+    output: RunOutput,
+    runs: u64,
+}
+
+/// Returns the smallest failure, and a phrase about what has become smaller.
+pub(super) fn shrink_test(
+    testbed: &Testbed,
+    build: &Build,
+    (output, report): (RunOutput, FailureReport),
+) -> (FailureReport, String) {
+    let (faults, inputs) = (output.decisions.len(), output.inputs.clone());
+    let mut shrinker = TestShrinker { testbed, build, report, output, runs: 0 };
+    shrinker.shrink_faults();
+    let (scenario, seed) = (shrinker.scenario(), shrinker.report.failure.seed);
+    shrinker.shrink_inputs();
+    let has_other_inputs = shrinker.scenario() != scenario;
+    shrink_switches(&mut shrinker);
+    // With other inputs or another timing, the run may need fewer faults.
+    if has_other_inputs || shrinker.report.failure.seed != seed {
+        shrinker.shrink_faults();
+    }
+
+    let TestShrinker { report, output, runs, .. } = shrinker;
+    let mut parts = Vec::new();
+    if output.decisions.len() < faults {
+        let before = count_of(faults as u64, "random fault");
+        parts.push(format!("from {before} to {}", output.decisions.len()));
+    }
+    if output.inputs.iter().zip(&inputs).any(|(now, before)| now.value != before.value) {
+        parts.push("the inputs".to_owned());
+    }
+    if parts.is_empty() {
+        return (report, String::new());
+    }
+    (report, format!("{}, in {}", parts.join(", and "), count_of(runs, "run")))
+}
+
+impl TestShrinker<'_> {
+    pub(super) fn scenario(&self) -> Value {
+        self.report.failure.scenario.clone()
+    }
+
+    /// Runs a scenario, and keeps it if it fails in the same way. The error is the output of any
+    /// other run.
+    fn try_run(&mut self, scenario: &Value, seed: u64) -> Result<(), Box<RunOutput>> {
+        let failure = &self.report.failure;
+        let unit = self.testbed.prepare(scenario, &failure.protocol).ok_or_else(Box::default)?;
+        let (output, report) = trace_failure(self.testbed, &unit, seed, self.build);
+        self.runs += 1;
+        if !output.record.violates(&failure.property)
+            || report.failure.signature != failure.signature
+        {
+            return Err(Box::new(output));
+        }
+        (self.output, self.report) = (output, report);
+        Ok(())
+    }
+
+    /// Keeps a scenario if it fails in the same way, and returns whether it does.
+    pub(super) fn keep_if_failing(&mut self, scenario: &Value, seed: u64) -> bool {
+        self.try_run(scenario, seed).is_ok()
+    }
+
+    fn shrink_faults(&mut self) {
+        let (runner, failure) = (&self.testbed.runner, &self.report.failure);
+        let Some(shrunk) = shrink(runner, failure, None, FAULT_BUDGET, &mut |_| ()) else { return };
+        self.runs += shrunk.runs;
+        if shrunk.after.random_faults() < shrunk.before.random_faults() {
+            self.keep_if_failing(&shrunk.after.scenario, shrunk.after.seed);
+        }
+    }
+
+    /// Shrinks one input after the other, as proptest does: a failure makes the value simpler, and
+    /// a pass takes back a part of the last step.
+    fn shrink_inputs(&mut self) {
+        let (seed, runs_max) = (self.report.failure.seed, self.runs + INPUT_RUNS_MAX);
+        let mut input = 0;
+        while input < self.output.inputs.len() {
+            let mut scenario = self.scenario();
+            let stored = &scenario["params"][INPUT_STEPS_PARAM];
+            let mut steps: Vec<String> = serde_json::from_value(stored.clone()).unwrap_or_default();
+            steps.resize(steps.len().max(input + 1), String::new());
+            let mut step = SIMPLIFY;
+            while self.runs < runs_max {
+                steps[input].push(step);
+                scenario["params"][INPUT_STEPS_PARAM] = json!(steps);
+                let other = self.try_run(&scenario, seed).err();
+                let inputs = &other.as_deref().unwrap_or(&self.output).inputs;
+                if inputs.get(input).is_none_or(|drawn| drawn.is_exhausted) {
+                    break;
+                }
+                step = if other.is_none() { SIMPLIFY } else { COMPLICATE };
+            }
+            input += 1;
+        }
+    }
+}
