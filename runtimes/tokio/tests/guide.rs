@@ -125,8 +125,7 @@ async fn the_store_is_linearizable(sim: Sim) -> Result {
 
 #[seedbed::test(seeds = 20)]
 async fn a_write_survives_many_crashes(sim: Sim) -> Result {
-    use seedbed::RandomKind;
-    use seedbed::tokio::RandomFaults;
+    use seedbed::tokio::{RandomFaults, RandomKind};
 
     sim.host("server", serve).await;
     sim.client("alice", put(7)).await?;
@@ -135,5 +134,16 @@ async fn a_write_survives_many_crashes(sim: Sim) -> Result {
     sim.sleep(Duration::from_secs(10)).await;
     sim.heal().await;
     assert_eq!(sim.client("alice", get()).await?, 7);
+    Ok(())
+}
+
+#[seedbed::test(seeds = 20)]
+async fn the_last_write_wins(sim: Sim) -> Result {
+    let values = seedbed::tokio::draw(proptest::collection::vec(1..=255_u8, 1..10));
+    sim.host("server", serve).await;
+    for value in &values {
+        sim.client("alice", put(*value)).await?;
+    }
+    assert_eq!(Some(&sim.client("alice", get()).await?), values.last());
     Ok(())
 }

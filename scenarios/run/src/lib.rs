@@ -70,7 +70,7 @@ pub use measure::workloads::WorkloadSuccesses;
 pub use outcome::{
     INTERRUPTED, INVALID_SCENARIO, LIMITS, RUN_PANICKED, Reason, SCRIPT, Verdict, Warning,
 };
-pub use panics::stable_location;
+pub use panics::{exact_location, stable_location};
 pub use properties::OPTIONAL_CHECKS;
 pub use properties::bounds::describe_miss;
 pub use record::digest::RunDigest;

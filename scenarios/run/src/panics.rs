@@ -54,12 +54,18 @@ fn without_cargo_home(path: &str) -> String {
     in_registry.map_or(path, |(_, in_crate)| in_crate).to_owned()
 }
 
+/// The file, the line and the column in the message of a panic or an assertion.
+#[must_use]
+pub fn exact_location(message: &str) -> Option<&str> {
+    message.rsplit_once("\nat ")?.1.lines().next()
+}
+
 /// The part of a panic's location that tells it from other panics with the same message.
 ///
 /// This is the file's name, so that it survives edits. A released crate does not change, so there
 /// it includes the line.
 pub fn stable_location(message: &str) -> Option<&str> {
-    let location = message.rsplit_once("\nat ")?.1.lines().next()?;
+    let location = exact_location(message)?;
     let (folder, _) = location.split_once('/').unwrap_or_default();
     let version = folder.rsplit('-').next().unwrap_or_default();
     let is_released = version.split('.').filter(|part| part.parse::<u32>().is_ok()).count() == 3;

@@ -94,6 +94,8 @@ pub struct CitedCall {
     pub from_ns: u64,
     /// The time of the result. `None` if there was none.
     pub until_ns: Option<u64>,
+    /// Whether the check has rejected its result.
+    pub is_culprit: bool,
 }
 
 impl InvariantError {

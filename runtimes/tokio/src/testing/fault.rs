@@ -78,7 +78,7 @@ impl Sim {
         );
         if let FaultSpec::Random(random) = &mut spec {
             random.only = calls::with_state(|state| state.kept_faults.clone());
-            random.of_test.take_if(|_| calls::with_state(|state| state.has_plain_faults));
+            random.of_test.take_if(|_| !calls::with_state(|state| state.has_extended_faults));
         }
         let kind = spec.kind();
         let number = calls::perform(Step::Fault(Box::new(spec)), among);

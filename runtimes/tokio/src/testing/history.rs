@@ -132,7 +132,12 @@ impl<M: Model> History<M> {
                         evidence.line.replacen(&operation.process.to_string(), &name_of(host), 1);
                     message += &format!("\n  {line}");
                     let (from_ns, until_ns) = (operation.invoked_ns, operation.ended_ns);
-                    cited.push(CitedCall { host, from_ns, until_ns });
+                    cited.push(CitedCall {
+                        host,
+                        from_ns,
+                        until_ns,
+                        is_culprit: evidence.is_culprit,
+                    });
                 }
                 message += &format!("\nat {caller}");
                 calls::end_run(TestEffect::Violation {

@@ -41,6 +41,7 @@ impl TestOptions {
             "name": name,
             "nodes": 1,
             "boot_spread": "0s",
+            "params": { "extended_faults": true },
             // The test itself decides which faults its hosts must survive.
             "contract": "beyond",
             // The body's host enforces `limit`, because it can name the unfinished clients.

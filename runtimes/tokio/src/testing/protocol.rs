@@ -56,8 +56,10 @@ pub(super) struct TestParams {
     choice_seed: Option<u64>,
     /// See [`seedbed_interface::INPUT_STEPS_PARAM`].
     input_steps: Vec<String>,
-    /// Whether random faults do without [`seedbed_format::TestFaults`].
-    plain_faults: bool,
+    /// Whether random faults follow [`seedbed_format::TestFaults`]. A stored failure names its
+    /// faults by their numbers, so any change of the draws needs such a field, which older files
+    /// lack.
+    extended_faults: bool,
 }
 
 crate::hosted!(TestProgram, params = TestParams);
@@ -172,7 +174,7 @@ async fn run_body(host: Host<TestProgram>) -> Result {
         calls::execute(RunnerCommand::ChooseWith(seed));
     }
     let body = with_state(|state| {
-        state.has_plain_faults = host.params().plain_faults;
+        state.has_extended_faults = host.params().extended_faults;
         state.input_steps = host.params().input_steps.iter().cloned().collect();
         state.hosts_max = hosts;
         state.kept_faults.clone_from(&host.params().kept_faults);

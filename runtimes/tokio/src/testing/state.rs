@@ -83,8 +83,8 @@ pub(crate) struct TestState {
     pub(super) kept_faults: Option<Vec<u32>>,
     /// The same for the groups of thread switches.
     pub(crate) kept_switches: Option<Vec<Range<u32>>>,
-    /// Whether random faults do without [`seedbed_format::TestFaults`].
-    pub(super) has_plain_faults: bool,
+    /// Whether random faults follow [`seedbed_format::TestFaults`].
+    pub(super) has_extended_faults: bool,
     /// The steps of shrinking for each input that the test has yet to draw.
     pub(super) input_steps: std::collections::VecDeque<String>,
     /// The clients that have not ended, by number.

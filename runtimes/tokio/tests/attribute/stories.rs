@@ -124,7 +124,7 @@ async fn drawn_orders(sim: Sim) {
     sim.random_faults();
     for amount in amounts {
         sim.client("alice", order(format!("{name}-{amount}"))).await;
-        assert!(amount < 900, "a large order");
+        assert!(amount < 900, "a large order of {name}");
     }
 }
 

@@ -28,14 +28,6 @@ pub(crate) fn has_old_default(document: &Document, key: &str) -> bool {
     document.sources.get(source).is_some_and(|source| source.migration.has_old_defaults)
 }
 
-/// The failure of a `#[seedbed::test]` names its random faults by their numbers. Those of version 1
-/// were all short, and their partitions made no difference between clients and servers.
-pub(super) fn write_old_random_faults(scenario: &mut Value) {
-    if scenario["protocol"] == "test" && scenario["params"].is_object() {
-        scenario["params"]["plain_faults"] = json!(true);
-    }
-}
-
 /// Clients did not retry, and their timeout depended on nothing else in the scenario.
 pub(super) fn write_old_clients(scenario: &mut Value, catalog: &Catalog) {
     let protocols = protocols_of(&[scenario]);

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::defaults::{write_old_clients, write_old_random_faults, write_old_transport};
+use super::defaults::{write_old_clients, write_old_transport};
 use super::names::CurrentNames;
 use super::rewrite::Rewriter;
 use super::scenario::{file_with_bare_end, has_old_names, protocols_of, rewrite_general_keys};
@@ -78,5 +78,4 @@ fn migrate_earlier<'a>(
 fn write_old_defaults(scenario: &mut Value, catalog: &Catalog) {
     write_old_clients(scenario, catalog);
     write_old_transport(scenario);
-    write_old_random_faults(scenario);
 }

@@ -61,8 +61,11 @@ impl Hold {
 
     /// A cut in both directions consists of two sets of links.
     pub(super) fn is_one_way_cut(&self) -> bool {
-        use KernelFault::{Cut, CutKinds};
-        matches!(&self.fault, Cut(links) | CutKinds(links, _) if links.as_product().is_some())
+        use KernelFault::{Cut, CutKinds, CutPorts};
+        let (Cut(links) | CutKinds(links, _) | CutPorts(links, _)) = &self.fault else {
+            return false;
+        };
+        links.as_product().is_some()
     }
 
     /// The host that cannot boot because of this hold.

@@ -26,8 +26,8 @@ pub struct EventGraph {
     pub host_names: HostNames,
     /// Whether the code of a test has added the hosts and injected the faults.
     pub is_directed_by_test: bool,
-    /// Whether shrinking has removed the stalls of threads that the failure does not need.
-    pub has_shrunk_stalls: bool,
+    /// The story of a test shows the stalls of each host that has at most this many.
+    pub told_stalls_max: usize,
     /// The events in order.
     pub events: Vec<Event>,
     /// The messages between different lanes, in order of departure.

@@ -62,7 +62,6 @@ mod walk;
 
 use std::ops::Range;
 
-use seedbed_interface::KEPT_SWITCHES_PARAM;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -77,7 +76,6 @@ pub use self::log::{LineKind, MergedLine};
 pub use self::outline::outline;
 pub use self::states::{StateRow, StateTable};
 use self::story::Story;
-pub use self::timeline::STALLS_SHOWN;
 use crate::failure::replay::run_with_digests;
 use crate::load::{ScenarioLoader, Unit};
 use crate::run::{FaultSource, RunOptions, RunOutput, TraceWindow};
@@ -312,7 +310,7 @@ impl TracedRun {
     ) -> Option<ExplainedRun> {
         let TracedRun { output, mut graph, states, options } = self;
         graph.is_directed_by_test = unit.scenario.names.is_empty() && !graph.host_names.is_empty();
-        graph.has_shrunk_stalls = !unit.scenario.params[KEPT_SWITCHES_PARAM].is_null();
+        graph.told_stalls_max = timeline::told_stalls_max(&unit.scenario.params);
         let point = output.violation.as_ref()?;
         let message = output.record.message.as_deref().unwrap_or_default();
         let last = Citation::new(&graph, point, message).event;

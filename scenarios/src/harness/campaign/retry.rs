@@ -125,6 +125,10 @@ impl SweepObserver for Witness<'_> {
 
     fn finished(&self, _: Progress) {}
 
+    fn jobs_now(&self) -> usize {
+        self.watch.jobs_now()
+    }
+
     fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
         self.watch.running(plan, runs);
     }

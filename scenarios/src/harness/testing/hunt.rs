@@ -17,7 +17,7 @@ pub(super) struct ViolationHunt<'a> {
 
 impl<'a> ViolationHunt<'a> {
     pub(super) fn new(property: &'a str) -> ViolationHunt<'a> {
-        ViolationHunt { property, violated: Mutex::default(), watch: TestWatch::default() }
+        ViolationHunt { property, violated: Mutex::default(), watch: TestWatch::sharing_cores() }
     }
 
     /// The properties that were violated instead. `None` if the expected one was.
@@ -39,6 +39,10 @@ impl SweepObserver for ViolationHunt<'_> {
     }
 
     fn finished(&self, _: Progress) {}
+
+    fn jobs_now(&self) -> usize {
+        self.watch.jobs_now()
+    }
 
     fn running(&self, plan: &SweepPlan, runs: &[ActiveRun]) {
         self.watch.running(plan, runs);

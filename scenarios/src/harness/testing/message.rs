@@ -3,12 +3,12 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use crate::failure::explain::{EventGraph, ExplainedRun, ExplainedStep, STALLS_SHOWN, explain};
+use crate::failure::explain::{EventGraph, ExplainedRun, ExplainedStep, explain};
 use crate::failure::{Failure, FailureReport, TraceFile};
 use crate::load::ScenarioLoader;
 use crate::output::OutputFile;
 use crate::run::RunOutput;
-use crate::util::text::{abridge, abridge_values, count_of, seconds};
+use crate::util::text::{abridge, abridge_values, seconds};
 
 use super::inspect::INSPECT;
 use super::{LibraryBuild, REPLAY, SEEDS, cargo_options};
@@ -63,12 +63,12 @@ pub(super) fn describe_effects<'a>(faults: impl Iterator<Item = (&'a str, u64)>)
 }
 
 fn describe_untold_switches(graph: &EventGraph) -> String {
-    let count = graph.stalls().len();
-    if !graph.has_shrunk_stalls || count <= STALLS_SHOWN {
+    // A run that has not been shrunk has many switches, whether it needs them or not.
+    let count = (graph.stalls().len() - graph.told_stalls().len()) as u64;
+    if graph.told_stalls_max == 0 || count == 0 {
         return String::new();
     }
-    let switches = count_of(count as u64, "thread switch");
-    format!("{switches} remain, which may only shift the timing; --explain lists them")
+    format!("the key events omit {count} that shrinking has left; --explain lists them")
 }
 
 fn inputs(output: &RunOutput) -> String {

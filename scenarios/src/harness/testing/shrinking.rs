@@ -8,7 +8,7 @@ use crate::failure::shrink::{ShrinkOptions, shrink};
 use crate::failure::{Build, FailureReport};
 use crate::harness::Testbed;
 use crate::load::ScenarioLoader;
-use crate::run::RunOutput;
+use crate::run::{RunOutput, exact_location};
 use crate::sweep::trace_failure;
 use crate::util::text::count_of;
 
@@ -17,6 +17,10 @@ const FAULT_BUDGET: ShrinkOptions<'_> =
     ShrinkOptions { seconds: f64::MAX, runs: 50, jobs: 1, stop: None };
 /// The most runs for all inputs together.
 const INPUT_RUNS_MAX: u64 = 400;
+/// Long runs get fewer tries: the inputs and the other timings each end after this many events.
+const EVENTS_MAX: u64 = 4_000_000;
+/// An event of a real program costs about this many of tokio's.
+const PROGRAM_WEIGHT: u64 = 30;
 
 /// The smallest failure so far.
 pub(super) struct TestShrinker<'a> {
@@ -72,9 +76,11 @@ impl TestShrinker<'_> {
         let unit = self.testbed.prepare(scenario, &failure.protocol).ok_or_else(Box::default)?;
         let (output, report) = trace_failure(self.testbed, &unit, seed, self.build);
         self.runs += 1;
-        if !output.record.violates(&failure.property)
-            || report.failure.signature != failure.signature
-        {
+        // A message may quote the inputs, and its signature then changes with them.
+        let place = exact_location(&failure.message).filter(|_| !output.inputs.is_empty());
+        let is_same = report.failure.signature == failure.signature
+            || (place.is_some() && place == exact_location(&report.failure.message));
+        if !output.record.violates(&failure.property) || !is_same {
             return Err(Box::new(output));
         }
         (self.output, self.report) = (output, report);
@@ -84,6 +90,12 @@ impl TestShrinker<'_> {
     /// Keeps a scenario if it fails in the same way, and returns whether it does.
     pub(super) fn keep_if_failing(&mut self, scenario: &Value, seed: u64) -> bool {
         self.try_run(scenario, seed).is_ok()
+    }
+
+    /// As many of `wanted` runs as the budget allows.
+    pub(super) fn affordable(&self, wanted: u64) -> u64 {
+        let weight = if self.output.programs.is_empty() { 1 } else { PROGRAM_WEIGHT };
+        wanted.min(EVENTS_MAX / (weight * self.output.record.events).max(1))
     }
 
     fn shrink_faults(&mut self) {
@@ -98,15 +110,18 @@ impl TestShrinker<'_> {
     /// Shrinks one input after the other, as proptest does: a failure makes the value simpler, and
     /// a pass takes back a part of the last step.
     fn shrink_inputs(&mut self) {
-        let (seed, runs_max) = (self.report.failure.seed, self.runs + INPUT_RUNS_MAX);
+        let seed = self.report.failure.seed;
+        let end = self.runs + self.affordable(INPUT_RUNS_MAX);
         let mut input = 0;
         while input < self.output.inputs.len() {
             let mut scenario = self.scenario();
             let stored = &scenario["params"][INPUT_STEPS_PARAM];
             let mut steps: Vec<String> = serde_json::from_value(stored.clone()).unwrap_or_default();
             steps.resize(steps.len().max(input + 1), String::new());
+            // An input that needs less than its share leaves the rest to the later ones.
+            let share = (end - self.runs) / (self.output.inputs.len() - input) as u64;
             let mut step = SIMPLIFY;
-            while self.runs < runs_max {
+            for _ in 0..share {
                 steps[input].push(step);
                 scenario["params"][INPUT_STEPS_PARAM] = json!(steps);
                 let other = self.try_run(&scenario, seed).err();

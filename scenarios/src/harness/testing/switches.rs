@@ -16,7 +16,7 @@ const TIMINGS_MAX: u64 = 30;
 /// Removes the switches that the failure can do without.
 pub(super) fn shrink_switches(shrinker: &mut TestShrinker<'_>) {
     let (mut scenario, seed) = (shrinker.scenario(), shrinker.report.failure.seed);
-    scenario["params"][KEPT_SWITCHES_PARAM] = json!([]);
+    let stored = std::mem::replace(&mut scenario["params"][KEPT_SWITCHES_PARAM], json!([]));
     if shrinker.keep_if_failing(&scenario, seed) {
         return;
     }
@@ -27,22 +27,27 @@ pub(super) fn shrink_switches(shrinker: &mut TestShrinker<'_>) {
         if retimed["params"][CHOICE_SEED_PARAM].is_null() {
             retimed["params"][CHOICE_SEED_PARAM] = json!(seed);
         }
-        if (0..TIMINGS_MAX).any(|other| shrinker.keep_if_failing(&retimed, other)) {
+        if (0..shrinker.affordable(TIMINGS_MAX))
+            .any(|other| shrinker.keep_if_failing(&retimed, other))
+        {
             return;
         }
     }
-    halve_groups(|groups| {
+    let all = || VecDeque::from_iter(std::iter::once(0..SWITCH_GROUPS));
+    halve_groups(serde_json::from_value(stored).unwrap_or_else(|_| all()), |groups| {
         scenario["params"][KEPT_SWITCHES_PARAM] = json!(groups);
         shrinker.keep_if_failing(&scenario, seed)
     });
 }
 
 /// Tries fewer and fewer groups. The last ones that fail are the result.
-fn halve_groups(mut fails_with: impl FnMut(&[&Range<u32>]) -> bool) {
-    // Invariant: the run fails with these ranges, and the first is the longest.
-    let mut kept = VecDeque::new();
-    kept.push_back(0..SWITCH_GROUPS);
-    fails_with(&[&kept[0]]);
+fn halve_groups(
+    mut kept: VecDeque<Range<u32>>,
+    mut fails_with: impl FnMut(&[&Range<u32>]) -> bool,
+) {
+    // Invariant: the run fails with the ranges in `kept`, and the first is the longest. This call
+    // makes them the result, in case no half fails.
+    fails_with(&Vec::from_iter(&kept));
     for _ in 0..SPLITS_MAX {
         let Some(range) = kept.front().filter(|range| range.len() > 1).cloned() else { break };
         kept.pop_front();

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use seedbed_scenarios::failure::{Failure, TraceFile};
+use seedbed_scenarios::failure::Failure;
 use seedbed_scenarios::harness::testing::{INSPECT, REPLAY, TEST_PROTOCOL};
 use seedbed_scenarios::harness::text::shell_word;
 
@@ -33,16 +33,12 @@ pub fn refer_to_test(
     errand: TestErrand,
 ) -> Result<(), CommandError> {
     let Some(failure) = read_test_failure(testbed, path) else { return Ok(()) };
-    let replay = match TraceFile::read(&path.with_extension("trace")) {
-        Ok(trace) => trace.replay,
-        Err(_) => {
-            // The name is the path of the function, which begins with its crate.
-            let name = failure.scenario["name"].as_str().unwrap_or_default();
-            let test = name.split_once('/').map_or(name, |(_, test)| test).replace('/', "::");
-            let file = shell_path(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
-            format!("{REPLAY}={file} cargo test -- --exact {}", shell_word(&test))
-        }
-    };
+    // The name is the path of the function, which begins with its crate.
+    let name = failure.scenario["name"].as_str().unwrap_or_default();
+    let test = name.split_once('/').map_or(name, |(_, test)| test).replace('/', "::");
+    // Cargo runs a test in the folder of its package.
+    let file = shell_path(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
+    let replay = format!("{REPLAY}={file} cargo test -- --exact {}", shell_word(&test));
     let command = match errand {
         TestErrand::Replay => replay,
         TestErrand::Explain => format!("{INSPECT}=--explain {replay}"),

@@ -51,15 +51,12 @@ pub(super) fn describe(graph: &EventGraph, chosen: &[LinePlace]) -> Vec<Explaine
     chosen.chunk_by(|one, other| key(one) == key(other)).map(step).collect()
 }
 
-/// All lines in order, without the details.
+/// All lines in order. The run has details only if `RUST_LOG` asks for them.
 pub(super) fn all(graph: &EventGraph) -> impl Iterator<Item = LinePlace> {
     let events = graph.events.iter().enumerate();
     let places = events
         .flat_map(|(event, own)| (0..own.log.len()).map(move |index| LinePlace { event, index }));
-    places.filter(|place| {
-        let entry = place.entry(graph);
-        !entry.is_detail() && !entry.text.trim().is_empty()
-    })
+    places.filter(|place| !place.entry(graph).text.trim().is_empty())
 }
 
 /// Whether a few log lines have this value.
@@ -95,7 +92,7 @@ pub(super) fn choose(
 /// first. Clients log mostly their retries, so they count as one host.
 fn by_rarity(graph: &EventGraph, servers: &BTreeSet<usize>) -> Vec<LinePlace> {
     let mut kinds: BTreeMap<(Option<usize>, Vec<&str>), Vec<LinePlace>> = BTreeMap::new();
-    for place in all(graph) {
+    for place in all(graph).filter(|place| !place.entry(graph).is_detail()) {
         let before_fields = place.entry(graph).text.split('=').next().unwrap_or_default();
         let server = servers.get(&graph.events[place.event].lane).copied();
         kinds.entry((server, plain_words(before_fields).collect())).or_default().push(place);

@@ -9,22 +9,28 @@
 mod logs;
 mod requests;
 
+use seedbed_interface::KEPT_SWITCHES_PARAM;
+use serde_json::Value;
+
 use super::clues::{candidates, mentions};
 use super::graph::{EventGraph, FaultSpan, Trigger};
 use super::services::describe_damage;
 use super::{ExplainedStep, Explanation};
 use crate::format::FaultKind;
 use crate::run::ViolationPoint;
-use crate::util::text::seconds;
+use crate::util::text::{count_of, seconds};
 
 /// The rare log lines fill the timeline up to this length.
 const LINES_MAX: usize = 22;
 const FAULTS_MAX: usize = 10;
+const EARLY_LOSSES_MAX: usize = 3;
 const FAILED_WRITES_MAX: usize = 2;
 /// The timeline follows this many values of the message.
 const CLUES_MAX: usize = 2;
-/// More thread switches than this explain nothing, and the timeline has none of them.
-pub const STALLS_SHOWN: usize = 4;
+/// A race of a test with workers may need this many switches on a host. In any other test, more
+/// than a few only shift the timing.
+const RACE_STALLS_MAX: usize = 20;
+const OTHER_STALLS_MAX: usize = 2;
 
 /// Adds the steps to an explanation that has only its title, time and faults.
 pub(super) fn tell(
@@ -43,7 +49,7 @@ pub(super) fn tell(
 
     let mut steps = faults(graph, explanation.time_ns);
     steps.extend(failed_writes(graph));
-    steps.extend(needed_stalls(graph));
+    steps.extend(graph.told_stalls());
     let witness = explanation.violation.map(|event| witness_of(graph, event));
     let chosen = requests::choose(graph, &exchanges, &clues, &point.subject.calls, witness);
     steps.extend(requests::describe(graph, &chosen));
@@ -83,11 +89,22 @@ fn witness_of(graph: &EventGraph, violation: usize) -> usize {
     graph.events[waker.unwrap_or(violation)].lane
 }
 
-/// The latest faults until the failure. A crash comes with its losses, and with the next boot.
+/// The latest faults until the failure, and the latest earlier ones that have lost writes. A crash
+/// comes with its losses, and with the next boot.
 fn faults(graph: &EventGraph, time_ns: u64) -> Vec<ExplainedStep> {
     let count = graph.faults.partition_point(|fault| fault.from_ns <= time_ns);
     let mut steps = Vec::new();
-    for fault in &graph.faults[count.saturating_sub(FAULTS_MAX)..count] {
+    let (earlier, latest) = graph.faults[..count].split_at(count.saturating_sub(FAULTS_MAX));
+    let has_lost = |fault: &&FaultSpan| {
+        graph.events.iter().any(|event| event.lost.is_some() && fault.has_caused(event))
+    };
+    let lossy = Vec::from_iter(earlier.iter().rev().filter(has_lost).take(EARLY_LOSSES_MAX));
+    if let Some(first) = earlier.first().filter(|_| earlier.len() > lossy.len()) {
+        let omitted = count_of((earlier.len() - lossy.len()) as u64, "early fault");
+        let text = format!("fault: the first of {omitted} that this list omits");
+        steps.push(ExplainedStep { text, ..ExplainedStep::of_fault(graph, first, &[]) });
+    }
+    for fault in lossy.into_iter().rev().chain(latest) {
         let outages =
             (0..graph.events.len()).filter(|event| fault.has_caused(&graph.events[*event]));
         let outages = Vec::from_iter(outages);
@@ -136,13 +153,28 @@ fn failed_writes(graph: &EventGraph) -> Vec<ExplainedStep> {
     failed.into_iter().map(describe).collect()
 }
 
-fn needed_stalls(graph: &EventGraph) -> Vec<ExplainedStep> {
-    let stalls = graph.stalls();
-    let is_telling = graph.has_shrunk_stalls && stalls.len() <= STALLS_SHOWN;
-    if is_telling { stalls } else { Vec::new() }
+/// See [`EventGraph::told_stalls_max`]. Before shrinking, nearly all stalls are needless.
+pub(super) fn told_stalls_max(params: &Value) -> usize {
+    match (&params[KEPT_SWITCHES_PARAM], &params["worker_threads"]) {
+        (Value::Null, _) => 0,
+        (_, Value::Null) => OTHER_STALLS_MAX,
+        _ => RACE_STALLS_MAX,
+    }
 }
 
 impl EventGraph {
+    /// The switches that the story shows. Shrinking cannot remove those of a real program.
+    #[must_use]
+    pub fn told_stalls(&self) -> Vec<ExplainedStep> {
+        let mut counts = vec![0; self.lanes.len()];
+        let mut stalls = self.stalls();
+        for stall in &stalls {
+            counts[stall.lane] += 1;
+        }
+        stalls.retain(|stall| counts[stall.lane] <= self.told_stalls_max);
+        stalls
+    }
+
     /// Each switch of a thread, as a step.
     #[must_use]
     pub fn stalls(&self) -> Vec<ExplainedStep> {

@@ -12,6 +12,8 @@ use crate::util::text::abridge;
 const REQUESTS_MAX: usize = 6;
 /// If there are none of those, the timeline has this many of the witness's last requests.
 const LAST_REQUESTS: usize = 3;
+/// Requests that each wait for their own connection still leave within this time.
+const TOGETHER_NS: u64 = 40_000_000;
 const REQUEST_CHARS_MAX: usize = 110;
 
 /// The requests that matter, in order, each with its retries.
@@ -33,6 +35,10 @@ pub(super) fn choose<'a>(
         series.drain(REQUESTS_MAX - 2..series.len() - 2);
     }
 
+    let is_blamed = |one: &&Exchange<'_>| {
+        calls.iter().any(|call| call.is_culprit && belongs_to(graph, one, call))
+    };
+    series.extend(fold(graph, exchanges.iter().filter(is_blamed).collect()).pop());
     // A history is checked long after its operations.
     if calls.is_empty() {
         let is_own = |exchange: &&Exchange<'_>| {
@@ -81,16 +87,21 @@ fn belongs_to(graph: &EventGraph, exchange: &Exchange<'_>, call: &CitedCall) -> 
 }
 
 /// Groups each request with its retries: the next ones of its client that have the same text, and
-/// that follow a failure or go to another server.
+/// that follow a missing answer, or the answer of another server. The requests of a broadcast leave
+/// together, and so stay apart.
 fn fold<'a>(graph: &EventGraph, exchanges: Vec<&'a Exchange<'a>>) -> Vec<Vec<&'a Exchange<'a>>> {
     let request = |exchange: &Exchange<'_>| &graph.messages[exchange.requests[0]];
+    let time = |exchange: &Exchange<'_>| graph.events[exchange.event(graph)].time_ns;
     let mut series: Vec<Vec<&Exchange<'_>>> = Vec::new();
     for exchange in exchanges {
         let latest = series.iter_mut().rfind(|own| request(own[0]).from == request(exchange).from);
         let repeats = |attempts: &&mut Vec<&Exchange<'_>>| {
             let previous = attempts[attempts.len() - 1];
-            let has_failed =
-                previous.answer(graph).is_none() || request(previous).to != request(exchange).to;
+            let has_failed = match previous.answer(graph).filter(|at| *at <= exchange.event(graph))
+            {
+                Some(_) => request(previous).to != request(exchange).to,
+                None => time(exchange) > time(previous) + TOGETHER_NS,
+            };
             has_failed && previous.text(graph) == exchange.text(graph)
         };
         match latest.filter(repeats) {
