@@ -147,15 +147,19 @@ pub fn check_split(parts: &SplitHistory<'_>, budget: Budget) -> Report {
             let budget = Budget { steps, ..budget };
             let violation = violation::explain(&parts.parts[place], budget, Rules::ALL);
             let summary = violation.summary_of(parts.history);
+            // A reason about one call may quote its value, so the evidence must have that call.
+            let is_cited = |call: usize| {
+                violation.operations.iter().any(|one| one.id == parts.parts[place].ids[call])
+            };
             let explanation = match contradiction {
                 Some(Contradiction { calls, why }) if violation.operations.len() > shrink::LONG => {
                     let ids = &mut calls.iter().map(|&call| parts.parts[place].ids[call]);
                     Explanation::of(NAME, why, parts.history, ids)
                 }
-                Some(Contradiction { why, .. }) => {
+                Some(Contradiction { calls, why }) if calls.len() != 1 || is_cited(calls[0]) => {
                     explanation(parts.history, &violation, format!("{summary} ({why})"))
                 }
-                None => explanation(parts.history, &violation, summary),
+                _ => explanation(parts.history, &violation, summary),
             };
             Report { verdict: Verdict::Fail(explanation), spent, violation: Some(violation) }
         }

@@ -82,20 +82,7 @@ pub struct Subject {
     pub culprit: Option<crate::OpId>,
     /// The cited operations of a history that a hosted program has recorded itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub calls: Vec<CitedCall>,
-}
-
-/// The time in which a host has executed an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CitedCall {
-    /// The host.
-    pub host: NodeId,
-    /// The time of the invocation, in nanoseconds.
-    pub from_ns: u64,
-    /// The time of the result. `None` if there was none.
-    pub until_ns: Option<u64>,
-    /// Whether the check has rejected its result.
-    pub is_culprit: bool,
+    pub calls: Vec<crate::node::hosted::CitedCall>,
 }
 
 impl InvariantError {

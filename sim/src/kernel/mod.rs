@@ -311,9 +311,9 @@ impl Kernel {
 
     fn panicked(&mut self, host: NodeId, payload: &(dyn std::any::Any + Send)) {
         // The errors, lines and stalls before a panic often explain it.
-        self.hosted.trace_refused_write(&mut self.core, host);
         let mut effects = self.nodes.take_effects();
         self.core.hosts[host.index()].machine.close_side_channels(&mut effects);
+        self.hosted.trace_refused_write(&mut self.core, host);
         for effect in effects {
             hosted::trace_evidence(&mut self.core, host, &effect);
         }

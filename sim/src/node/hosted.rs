@@ -102,6 +102,19 @@ pub(crate) enum HostedEvent {
     WatchHosts,
     SharesDisk { disk: SharedDisk, shares_power: bool },
     Stall(String),
-    Violation { property: &'static str, message: String, calls: Vec<crate::runtime::CitedCall> },
+    Violation { property: &'static str, message: String, calls: Vec<CitedCall> },
     Wake { host: NodeId, incarnation: u32 },
+}
+
+/// The time in which a host has executed an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct CitedCall {
+    /// The host.
+    pub host: NodeId,
+    /// The time of the invocation, in nanoseconds.
+    pub from_ns: u64,
+    /// The time of the result. `None` if there was none.
+    pub until_ns: Option<u64>,
+    /// Whether the check has rejected its result.
+    pub is_culprit: bool,
 }

@@ -27,12 +27,12 @@ mod handle;
 pub mod net;
 
 pub use self::handle::{RunView, Runtime};
-pub use crate::check::invariant::CitedCall;
 pub use crate::node::assertions::{
     ASSERTIONS, ASSERTIONS_INVARIANT, Assertion, AssertionKind, AssertionOutcome, SourceLocation,
 };
 pub use crate::node::files::{Inodes, SharedDisk};
 pub use crate::node::footprint::Footprint;
+pub use crate::node::hosted::CitedCall;
 pub use crate::node::hosted::{Activity, PacketFormat, RECOVERS, RuntimeSpec, Startup};
 pub use crate::node::inspection::{DiskLayout, HostRequest, Inspection};
 pub use crate::node::isolation::{IsolatedJob, Isolation, IsolationError, Obstacle};

@@ -22,7 +22,7 @@ impl RandomFaults {
     /// From 4 to 12 crashes, pauses, partitions, clogs, losses and delays in the next 10 s. Each
     /// lasts from 10 ms to 1 s, and affects hosts of [`Sim::host`] or the network.
     ///
-    /// Two thirds of the seeds add up to three partitions and pauses of 1 to 6 s, which outlast a
+    /// Most seeds add a few partitions, pauses, losses and delays of 1 to 6 s, which outlast a
     /// lease. [`count`](RandomFaults::count) and [`lasting`](RandomFaults::lasting) turn those off.
     pub fn new() -> RandomFaults {
         use RandomKind::{Clog, Crash, Delay, Loss, Partition, Pause};
@@ -34,7 +34,7 @@ impl RandomFaults {
             .outlasting(Duration::from_secs(1)..=Duration::from_secs(6))
     }
 
-    /// Sets the duration of the few long partitions and pauses. Choose more than a failover takes.
+    /// Sets the duration of the few long faults. Choose more than a failover takes.
     /// Call it after [`count`](RandomFaults::count) and [`lasting`](RandomFaults::lasting).
     #[track_caller]
     pub fn outlasting(mut self, range: RangeInclusive<Duration>) -> RandomFaults {

@@ -110,7 +110,7 @@ pub struct RandomFaults {
 /// servers and choose a side for each client. Further faults wait for the moments that it names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TestFaults {
-    /// The duration of a few further partitions and pauses, which are meant to outlast a lease.
+    /// The duration of a few further faults, which are meant to outlast a lease.
     pub long: Option<(Nanos, Nanos)>,
 }
 

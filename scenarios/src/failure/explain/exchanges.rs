@@ -185,6 +185,21 @@ impl Exchange<'_> {
             .find(|index| all[*index].has_statement(graph, END_WORDS))
     }
 
+    /// The previous exchange on the same connection, if its reply has taken long.
+    pub(super) fn slow_predecessor<'a>(
+        &self,
+        graph: &EventGraph,
+        all: &'a [Exchange<'a>],
+    ) -> Option<&'a Exchange<'a>> {
+        let precedes = |other: &&Exchange<'_>| {
+            other.next.is_some_and(|next| all[next].requests[0] == self.requests[0])
+        };
+        let previous = all.iter().find(precedes)?;
+        let time = |event: usize| graph.events[event].time_ns;
+        let answer = previous.answer(graph).unwrap_or(self.event(graph));
+        (time(answer) - time(previous.event(graph)) >= SLOW_NS).then_some(previous)
+    }
+
     fn has_statement(&self, graph: &EventGraph, first_words: &[&str]) -> bool {
         let texts = self.requests.iter().map(|index| &graph.messages[*index].text);
         texts.flat_map(|text| text.split(';')).any(|statement| {

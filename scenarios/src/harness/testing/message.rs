@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::failure::explain::{EventGraph, ExplainedRun, ExplainedStep, explain};
 use crate::failure::{Failure, FailureReport, TraceFile};
+use crate::format::FaultKind;
 use crate::load::ScenarioLoader;
 use crate::output::OutputFile;
 use crate::run::RunOutput;
@@ -56,7 +57,8 @@ fn describe_seed(failure: &Failure) -> String {
 
 /// Lists the faults that have taken effect, from how often each kind has.
 pub(super) fn describe_effects<'a>(faults: impl Iterator<Item = (&'a str, u64)>) -> String {
-    let effective = faults.filter(|(_, times)| *times > 0);
+    let is_repair = |kind| FaultKind::from_key(kind).is_some_and(FaultKind::is_repair);
+    let effective = faults.filter(|(kind, times)| *times > 0 && !is_repair(kind));
     let parts = Vec::from_iter(effective.map(|(kind, times)| format!("{times} {kind}")));
     let list = if parts.is_empty() { "none".to_owned() } else { parts.join(", ") };
     format!("{list} took effect")

@@ -173,7 +173,7 @@ fn the_entry_of_a_tokio_test_leads_to_the_command_that_runs_it() {
         ("shrink", "`SEEDBED_INSPECT=--shrink SEEDBED_REPLAY="),
         ("report --html page.html", "`SEEDBED_REPLAY="),
     ] {
-        let text = run(folder.path(), &format!("{command} {entry}"), 2);
+        let text = run(folder.path(), &format!("{command} {entry}"), 3);
         assert_has(&text, &[start, "cargo test -- --exact stored::the_counter_survives`"]);
     }
 }

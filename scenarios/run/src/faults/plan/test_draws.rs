@@ -1,7 +1,8 @@
 //! The random faults that the code of a test starts. They come in three groups:
 //!
 //! - The *usual* ones are densest at the start, because the test may end long before `until`.
-//! - A few *long* partitions and pauses outlast a lease or an election.
+//! - A few *long* partitions and pauses outlast a lease or an election. In some seeds, long spells
+//!   of loss and delay also let the steps of concurrent requests overtake each other.
 //! - Two wait for a *moment* that the test names.
 //!
 //! All faults of a run have consecutive numbers, by which shrinking omits them.
@@ -20,6 +21,9 @@ const LONG_KINDS: [RandomKind; 3] =
     [RandomKind::Partition, RandomKind::Partition, RandomKind::Pause];
 /// A third of the seeds have no long fault, which leaves more time for work between short ones.
 const LONG_COUNTS: [u64; 6] = [0, 0, 1, 2, 2, 3];
+/// The kinds of a spell of bad weather on the network, and the number of such spells.
+const SPELL_KINDS: [RandomKind; 2] = [RandomKind::Loss, RandomKind::Delay];
+const SPELL_COUNTS: [u64; 3] = [0, 0, 3];
 const MOMENT_COUNT: u64 = 2;
 
 /// What a test has said about its random faults.
@@ -118,14 +122,18 @@ fn choose_faults(random: &RandomFaults, rng: &mut Rng) -> Vec<(DueTime, RandomKi
     }
     let Some(settings) = random.of_test else { return faults };
 
-    let kinds = Vec::from_iter(LONG_KINDS.into_iter().filter(|kind| random.kinds.contains(kind)));
-    if let Some(duration) = settings.long.filter(|_| !kinds.is_empty()) {
-        // The system needs time to find a leader before, and the test to notice a stale one after.
-        let (from, until) = (Nanos(random.until.0 / 20), Nanos(random.until.0 / 3 * 2));
-        let long = RandomFaults { kinds, duration, until, ..RandomFaults::default() };
-        for _ in 0..*rng.pick(&LONG_COUNTS).expect("the list has items") {
-            let (delay, kind, lasts) = draw_one(rng, &long, from);
+    if let Some(duration) = settings.long {
+        for (delay, kind, lasts) in choose_long(random, duration, &LONG_KINDS, &LONG_COUNTS, rng) {
             faults.push((DueTime::Long(delay), kind, lasts));
+            // Clients leave a paused leader, unless a partition keeps one of them with it.
+            let can_divide = random.kinds.contains(&RandomKind::Partition);
+            if kind == RandomKind::Pause && can_divide && rng.below(2) == 0 {
+                faults.push((DueTime::Long(Nanos(delay.0 + 1)), RandomKind::Partition, lasts));
+            }
+        }
+        for (delay, kind, lasts) in choose_long(random, duration, &SPELL_KINDS, &SPELL_COUNTS, rng)
+        {
+            faults.push((DueTime::Usual(delay), kind, lasts));
         }
     }
     for _ in 0..MOMENT_COUNT {
@@ -135,4 +143,20 @@ fn choose_faults(random: &RandomFaults, rng: &mut Rng) -> Vec<(DueTime, RandomKi
         faults.push((DueTime::AtMoment, if is_crash { RandomKind::Crash } else { kind }, lasts));
     }
     faults
+}
+
+/// Chooses one of `counts` faults with this `duration`, from those `kinds` that the test allows.
+fn choose_long(
+    random: &RandomFaults,
+    duration: (Nanos, Nanos),
+    kinds: &[RandomKind],
+    counts: &[u64],
+    rng: &mut Rng,
+) -> Vec<(Nanos, RandomKind, Nanos)> {
+    let kinds = Vec::from_iter(kinds.iter().copied().filter(|kind| random.kinds.contains(kind)));
+    let count = rng.pick(counts).copied().filter(|_| !kinds.is_empty()).unwrap_or(0);
+    // The system needs time to find a leader before, and the test to notice a stale one after.
+    let (from, until) = (Nanos(random.until.0 / 20), Nanos(random.until.0 / 3 * 2));
+    let long = RandomFaults { kinds, duration, until, ..RandomFaults::default() };
+    (0..count).map(|_| draw_one(rng, &long, from)).collect()
 }

@@ -68,10 +68,13 @@ impl Resolver<'_> {
         Some(chosen)
     }
 
-    /// Cuts a minority off from the other servers. A client in neither group reaches both.
+    /// Cuts a minority off from the other servers, and prefers paused ones for it. A client in
+    /// neither group reaches both.
     fn divide_servers(&mut self, pool: &[NodeId]) -> Option<ChosenFault> {
         let servers = self.test_servers();
-        let free = others(pool, &self.active.isolated());
+        let paused =
+            Vec::from_iter(pool.iter().copied().filter(|host| self.world.is_paused(*host)));
+        let free = others(if paused.is_empty() { pool } else { &paused }, &self.active.isolated());
         let size_max = (servers.len() / 2).min(free.len()) as u64;
         let size = (size_max > 0).then(|| self.rng.range(1..size_max + 1))?;
         let mut minority = draw_hosts(size as usize, &free, self.rng);

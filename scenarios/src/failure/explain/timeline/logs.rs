@@ -18,6 +18,8 @@ const RARE_LINES_MIN: usize = 6;
 const RARE_COUNT_MAX: usize = 16;
 /// The same for all clients together.
 const CLIENT_COUNT_MAX: usize = 3;
+/// The lines before this time only report the start, and so come last as well.
+const START_NS: u64 = 10_000_000;
 const LINE_CHARS_MAX: usize = 160;
 
 /// The place of a log line.
@@ -66,11 +68,13 @@ pub(super) fn is_rare_value(graph: &EventGraph, value: &str) -> bool {
     (1..=MENTIONS_MAX).contains(&count)
 }
 
-/// The lines with a clue, and then rare ones as far as there is `room`. The result is in order.
+/// The lines with a clue, and then rare ones up to `until_ns` as far as there is `room`. The result
+/// is in order.
 pub(super) fn choose(
     graph: &EventGraph,
     clues: &[String],
     servers: &BTreeSet<usize>,
+    until_ns: u64,
     room: usize,
 ) -> Vec<LinePlace> {
     let topic = Topic::new(clues);
@@ -80,7 +84,7 @@ pub(super) fn choose(
         chosen.drain(CLUE_LINES_MAX - 1..chosen.len() - 1);
     }
     let room = room.saturating_sub(chosen.len()).max(RARE_LINES_MIN);
-    let mut others = by_rarity(graph, servers);
+    let mut others = by_rarity(graph, servers, until_ns);
     others.retain(|place| !chosen.contains(place));
     chosen.extend(others.into_iter().take(room));
     chosen.sort_unstable();
@@ -90,9 +94,11 @@ pub(super) fn choose(
 /// Lines of a server are of one kind if they differ only in their numbers and fields. This lists
 /// the last line of each kind, then the one before, and so on. In each round the rarest kinds come
 /// first. Clients log mostly their retries, so they count as one host.
-fn by_rarity(graph: &EventGraph, servers: &BTreeSet<usize>) -> Vec<LinePlace> {
+fn by_rarity(graph: &EventGraph, servers: &BTreeSet<usize>, until_ns: u64) -> Vec<LinePlace> {
     let mut kinds: BTreeMap<(Option<usize>, Vec<&str>), Vec<LinePlace>> = BTreeMap::new();
-    for place in all(graph).filter(|place| !place.entry(graph).is_detail()) {
+    let time = |place: &LinePlace| graph.events[place.event].time_ns;
+    let counts = |place: &LinePlace| !place.entry(graph).is_detail() && time(place) <= until_ns;
+    for place in all(graph).filter(counts) {
         let before_fields = place.entry(graph).text.split('=').next().unwrap_or_default();
         let server = servers.get(&graph.events[place.event].lane).copied();
         kinds.entry((server, plain_words(before_fields).collect())).or_default().push(place);
@@ -103,7 +109,12 @@ fn by_rarity(graph: &EventGraph, servers: &BTreeSet<usize>) -> Vec<LinePlace> {
         let is_routine = lines.len() > count_max;
         let latest = lines.iter().rev().take(if is_routine { 1 } else { lines.len() });
         for (round, place) in latest.enumerate() {
-            ranked.push((is_routine, round, lines.len(), Reverse(*place)));
+            ranked.push((
+                is_routine || time(place) < START_NS,
+                round,
+                lines.len(),
+                Reverse(*place),
+            ));
         }
     }
     ranked.sort_unstable();

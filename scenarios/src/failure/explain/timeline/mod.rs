@@ -47,7 +47,10 @@ pub(super) fn tell(
     clues.dedup();
     clues.truncate(CLUES_MAX);
 
-    let mut steps = faults(graph, explanation.time_ns);
+    // A history is checked long after the result that it rejects.
+    let ends = point.subject.calls.iter().filter_map(|call| call.until_ns);
+    let until_ns = ends.max().unwrap_or(explanation.time_ns);
+    let mut steps = faults(graph, until_ns);
     steps.extend(failed_writes(graph));
     steps.extend(graph.told_stalls());
     let witness = explanation.violation.map(|event| witness_of(graph, event));
@@ -56,7 +59,7 @@ pub(super) fn tell(
     let lines = steps.iter().map(|step| 1 + step.details.len()).sum::<usize>();
     let servers =
         exchanges.iter().map(|exchange| graph.messages[exchange.requests[0]].to).collect();
-    let logged = logs::choose(graph, &clues, &servers, LINES_MAX.saturating_sub(lines));
+    let logged = logs::choose(graph, &clues, &servers, until_ns, LINES_MAX.saturating_sub(lines));
     steps.extend(logs::describe(graph, &logged));
     steps.extend(explanation.violation.map(|event| ExplainedStep {
         is_violation: true,

@@ -14,6 +14,8 @@ const REQUESTS_MAX: usize = 6;
 const LAST_REQUESTS: usize = 3;
 /// Requests that each wait for their own connection still leave within this time.
 const TOGETHER_NS: u64 = 40_000_000;
+/// A request that follows an answer later than this is a new one.
+const BACKOFF_MAX_NS: u64 = 1_000_000_000;
 const REQUEST_CHARS_MAX: usize = 110;
 
 /// The requests that matter, in order, each with its retries.
@@ -38,7 +40,12 @@ pub(super) fn choose<'a>(
     let is_blamed = |one: &&Exchange<'_>| {
         calls.iter().any(|call| call.is_culprit && belongs_to(graph, one, call))
     };
-    series.extend(fold(graph, exchanges.iter().filter(is_blamed).collect()).pop());
+    let blamed =
+        fold(graph, exchanges.iter().filter(is_blamed).collect()).pop().unwrap_or_default();
+    // A client that has given up on a request may take its late reply for that of the next.
+    let late = blamed.iter().filter_map(|exchange| exchange.slow_predecessor(graph, exchanges));
+    series.push(late.collect());
+    series.push(blamed);
     // A history is checked long after its operations.
     if calls.is_empty() {
         let is_own = |exchange: &&Exchange<'_>| {
@@ -99,7 +106,10 @@ fn fold<'a>(graph: &EventGraph, exchanges: Vec<&'a Exchange<'a>>) -> Vec<Vec<&'a
             let previous = attempts[attempts.len() - 1];
             let has_failed = match previous.answer(graph).filter(|at| *at <= exchange.event(graph))
             {
-                Some(_) => request(previous).to != request(exchange).to,
+                Some(answer) => {
+                    request(previous).to != request(exchange).to
+                        && time(exchange) < graph.events[answer].time_ns + BACKOFF_MAX_NS
+                }
                 None => time(exchange) > time(previous) + TOGETHER_NS,
             };
             has_failed && previous.text(graph) == exchange.text(graph)
