@@ -48,7 +48,7 @@ fn catch_up<N: GossipNode>(world: &View<'_, N>) -> impl FnMut(NodeId, &N) -> boo
     let states: VecMap<Option<u64>, &N> =
         world.nodes().map(|(_, node)| (node.values_digest(), node)).collect();
     let mut held = Vec::from_iter(states.values().flat_map(|node| node.values()));
-    held.sort();
+    held.sort_unstable();
     // Nearly all values have already reached every host.
     let rare = held.chunk_by(u64::eq).filter(|copies| copies.len() < states.len());
     let mut wanted = Vec::from_iter(rare.map(|copies| copies[0]));

@@ -35,13 +35,7 @@ pub(crate) fn masthead(subject: &str) -> Html {
 /// Replaces ASCII's control characters with question marks. XML 1.0 forbids them, and maud keeps
 /// them.
 pub(crate) fn printable(html: Html) -> String {
-    let mut bytes = html.into_string().into_bytes();
-    for byte in &mut bytes {
-        if matches!(*byte, 0..=8 | 11 | 12 | 14..=31 | 127) {
-            *byte = b'?';
-        }
-    }
-    String::from_utf8(bytes).expect("only ASCII was replaced")
+    seedbed_scenarios::util::text::without_controls(html.into_string())
 }
 
 /// Escapes a text for XML. Control characters become question marks.

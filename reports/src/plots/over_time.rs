@@ -114,10 +114,11 @@ impl<'a, 'b> GroupSeries<'a, 'b> {
         for (kind, counts) in timeline.instants.iter().filter(|(kind, _)| !self.is_line(kind)) {
             lanes.entry(kind).or_default().extend(ticks(timeline, counts));
         }
+        let end_s = self.end_s();
         let lane = |(kind, mut spans): (&String, Vec<Span>)| {
-            spans.retain(|span| span.from < self.end_s());
+            spans.retain(|span| span.from < end_s);
             for span in &mut spans {
-                span.until = span.until.min(self.end_s());
+                span.until = span.until.min(end_s);
             }
             spans.sort_by(|one, other| one.from.total_cmp(&other.from));
             Lane { name: kind.clone(), spans }

@@ -441,7 +441,8 @@ impl<T: Ord> Extend<T> for VecSet<T> {
 
 impl<T: Ord> FromIterator<T> for VecSet<T> {
     fn from_iter<I: IntoIterator<Item = T>>(values: I) -> Self {
-        let mut set = VecSet::new();
+        let values = values.into_iter();
+        let mut set = VecSet(Vec::with_capacity(values.size_hint().0));
         set.extend(values);
         set
     }

@@ -11,8 +11,12 @@ pub(super) fn all<N: Node<Service = Broadcast>>() -> Vec<Box<dyn Measure<N>>> {
     kinds
         .into_iter()
         .map(|metric| {
-            Box::new(ReachMeasure { metric, values: VecMap::new(), has_withdrawals: false })
-                as Box<_>
+            Box::new(ReachMeasure {
+                metric,
+                values: VecMap::new(),
+                has_withdrawals: false,
+                members: Default::default(),
+            }) as Box<_>
         })
         .collect()
 }
@@ -29,6 +33,8 @@ struct ReachMeasure {
     metric: ReachMetric,
     values: VecMap<u64, ValueProgress>,
     has_withdrawals: bool,
+    /// The members when the latest value began, as a list and as a set.
+    members: (Vec<NodeId>, HostSet),
 }
 
 /// The progress of one value.
@@ -49,9 +55,20 @@ impl ValueProgress {
     /// The number of hosts that lack the value. Only those that run now count, so a crash excuses a
     /// host until it is back.
     fn missed_among(&self, running: &[NodeId]) -> usize {
+        if self.reached.count() == self.hosts.count() {
+            return 0;
+        }
         let lacks = |host: &&NodeId| self.hosts.contains(**host) && !self.reached.contains(**host);
         running.iter().filter(lacks).count()
     }
+}
+
+fn set_of(hosts: &[NodeId]) -> HostSet {
+    let mut set = HostSet::default();
+    for host in hosts {
+        set.insert(*host);
+    }
+    set
 }
 
 fn running_hosts<N: Node>(world: &View<'_, N>) -> Vec<NodeId> {
@@ -115,13 +132,12 @@ impl<N: Node<Service = Broadcast>> Measure<N> for ReachMeasure {
         let Observation::Delivered { host, item } = seen else { return };
         let now = world.now();
         let spread = self.values.entry(**item).or_insert_with(|| {
-            let (mut hosts, mut interrupted) = (HostSet::default(), HostSet::default());
-            for &host in world.members() {
-                hosts.insert(host);
-                if world.node(host).is_none() {
-                    interrupted.insert(host);
-                }
+            if self.members.0 != world.members() {
+                self.members = (world.members().to_vec(), set_of(world.members()));
             }
+            let mut down = world.members().to_vec();
+            down.retain(|host| world.node(*host).is_none());
+            let (hosts, interrupted) = (self.members.1.clone(), set_of(&down));
             ValueProgress {
                 begun: now,
                 last: None,

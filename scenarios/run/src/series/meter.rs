@@ -29,6 +29,8 @@ pub(crate) struct Meter {
     recorded_max: usize,
     /// The counter of each row at the previous reading.
     before: Vec<u64>,
+    /// The number of all messages then.
+    sent: u64,
     /// One row per message kind, followed by client requests, client replies and bytes.
     rows: Vec<Vec<u64>>,
     flows: Vec<FlowRow>,
@@ -128,7 +130,8 @@ impl Meter {
         let flow = |(name, _)| FlowRow { name, ..FlowRow::default() };
         let flows = run.flows().into_iter().map(flow).collect();
         let recorded_max = options.recorded_max();
-        Meter { bins, bins_max, recorded_max, before: numbers_of(counts).collect(), rows, flows }
+        let before = numbers_of(counts).collect();
+        Meter { bins, bins_max, recorded_max, before, sent: counts.sent, rows, flows }
     }
 
     pub(crate) fn close_bin(&mut self, run: &dyn AnyRun) {
@@ -165,13 +168,18 @@ impl Meter {
 
     fn read(&mut self, run: &dyn AnyRun) {
         let counts = run.kernel().counts();
-        for (index, now) in numbers_of(counts).enumerate() {
-            let before = std::mem::replace(&mut self.before[index], now);
-            if now != before {
-                // Most bins are empty, so a row grows only when it has something to count.
-                self.rows[index].resize(self.bins.closed, 0);
-                self.rows[index].push(now - before);
+        // Many bins are empty, and rows grow only when they have something to count.
+        if std::mem::replace(&mut self.sent, counts.sent) != counts.sent {
+            let rows = self.rows.iter_mut().zip(&mut self.before);
+            for ((row, before), now) in rows.zip(numbers_of(counts)) {
+                if now != *before {
+                    row.resize(self.bins.closed + 1, 0);
+                    row[self.bins.closed] = now - std::mem::replace(before, now);
+                }
             }
+        }
+        if self.flows.is_empty() {
+            return;
         }
         for (row, (_, moved)) in self.flows.iter_mut().zip(run.flows()) {
             row.read(moved);

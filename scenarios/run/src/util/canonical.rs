@@ -3,9 +3,11 @@
 //! This module sorts keys itself. Another crate could enable `preserve_order` in `serde_json`, and
 //! that must not change a checksum.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use std::sync::LazyLock;
 
 use seedbed_sim::VecMap;
 use seedbed_sim::digest::Digest;
@@ -36,17 +38,13 @@ pub fn sorted(value: &Value) -> Value {
 /// The value on one line, keys sorted.
 #[must_use]
 pub fn line(value: &Value) -> String {
-    // A sweep writes a line for each seed, so it avoids the sorted copy if it can.
-    let written = if is_sorted(value) { to_string(value) } else { to_string(&sorted(value)) };
-    written.expect("a JSON value can be written")
+    to_string(&in_order(value)).expect("a JSON value can be written")
 }
 
 /// The value on several lines, keys sorted.
 #[must_use]
 pub fn pretty(value: &Value) -> String {
-    let written =
-        if is_sorted(value) { to_string_pretty(value) } else { to_string_pretty(&sorted(value)) };
-    written.expect("a JSON value can be written") + "\n"
+    to_string_pretty(&in_order(value)).expect("a JSON value can be written") + "\n"
 }
 
 /// The inverse of [`line()`].
@@ -58,12 +56,12 @@ pub fn parse_line(line: &[u8]) -> serde_json::Result<Value> {
     serde_json::from_slice(line)
 }
 
-fn is_sorted(value: &Value) -> bool {
-    match value {
-        Value::Object(fields) => fields.keys().is_sorted() && fields.values().all(is_sorted),
-        Value::Array(items) => items.iter().all(is_sorted),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
-    }
+/// A sweep writes a line for each seed, so it avoids the sorted copy if `serde_json` sorts anyway.
+fn in_order(value: &Value) -> Cow<'_, Value> {
+    static SORTS_KEYS: LazyLock<bool> = LazyLock::new(|| {
+        Map::from_iter(["b", "a"].map(|key| (key.to_owned(), Value::Null))).keys().is_sorted()
+    });
+    if *SORTS_KEYS { Cow::Borrowed(value) } else { Cow::Owned(sorted(value)) }
 }
 
 /// A 64-bit hash of a value, independent of the order of its keys.

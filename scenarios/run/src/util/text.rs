@@ -95,6 +95,18 @@ pub fn abridge(text: &str, room: usize) -> String {
     format!("{head} ... {tail}")
 }
 
+/// Replaces ASCII's control characters with question marks, except tabs and line breaks.
+#[must_use]
+pub fn without_controls(text: String) -> String {
+    let mut bytes = text.into_bytes();
+    for byte in &mut bytes {
+        // Without a branch, the loop handles many bytes at once.
+        let is_space = (*byte == b'\t') | (*byte == b'\n') | (*byte == b'\r');
+        *byte = if byte.is_ascii_control() & !is_space { b'?' } else { *byte };
+    }
+    String::from_utf8(bytes).expect("only ASCII was replaced")
+}
+
 /// Shortens a text to about `room` characters, and keeps the words that are `wanted`. Replaces
 /// each gap by `...`.
 #[must_use]
