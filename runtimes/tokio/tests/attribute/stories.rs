@@ -16,8 +16,9 @@ async fn shop() -> Result {
         let mut stream = BufReader::new(listener.accept().await?.0);
         let mut line = String::new();
         if stream.read_line(&mut line).await.is_ok() {
-            let orders = std::fs::read_to_string("/data/orders").unwrap_or_default();
-            let _ = std::fs::write("/data/orders", orders + &line);
+            let mut file =
+                std::fs::File::options().create(true).append(true).open("/data/orders")?;
+            let _ = std::io::Write::write_all(&mut file, line.as_bytes());
             println!("got {}", line.trim().trim_start_matches("buy "));
             let count = std::fs::read_to_string("/data/orders")?.matches(&line).count();
             let _ = stream.write_all(format!("{count} in stock\n").as_bytes()).await;
@@ -83,6 +84,7 @@ fn the_timeline_follows_a_value_and_folds_its_retries() {
 #[should_panic(expected = "the order is lost")]
 async fn full_disk(sim: Sim) {
     sim.host("shop", shop).await;
+    sim.client("alice", order("rice".into())).await;
     sim.inject(Fault::disk_full("shop", 0));
     assert_eq!(sim.client("alice", order("tea".into())).await, 1, "the order is lost");
 }
@@ -90,7 +92,10 @@ async fn full_disk(sim: Sim) {
 #[test]
 fn a_refused_write_is_a_key_event() {
     let message = message_of("full_disk");
-    assert_in_order(key_events(&message), &["0 in stock", "shop gets a disk error", "is full"]);
+    assert_in_order(
+        key_events(&message),
+        &["buy rice", "0 in stock", "shop gets a disk error", "is full"],
+    );
 }
 
 #[seedbed::test(seeds = 1)]

@@ -46,6 +46,7 @@ pub(super) fn choose<'a>(
     let late = blamed.iter().filter_map(|exchange| exchange.slow_predecessor(graph, exchanges));
     series.push(late.collect());
     series.push(blamed);
+    series.retain(|attempts| !attempts.is_empty());
     // A history is checked long after its operations.
     if calls.is_empty() {
         let is_own = |exchange: &&Exchange<'_>| {
