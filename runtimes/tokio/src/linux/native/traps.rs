@@ -26,7 +26,7 @@ const PASS: usize = 0x5eed_bed0 << 32;
 const PASS_MASK: usize = 0xffff_ffff << 32;
 
 /// The calls that any code may make. They reach nothing outside the process. Of these, only
-/// `mprotect` is trapped, because a [rewind](super::rewind) must know of it.
+/// `mprotect` is trapped, because a rewind must know of it.
 pub const HARMLESS_CALLS: &[i64] = &[
     libc::SYS_brk,
     libc::SYS_madvise,
