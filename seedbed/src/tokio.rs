@@ -22,8 +22,10 @@
 #[doc(inline)]
 pub use seedbed_tokio::{
     Client, CrashLoss, CrashMoment, Error, Fault, History, HostChange, Hosts, InjectedFault,
-    Invocation, RandomFaults, RandomKind, Result, Sim, always, sometimes,
+    Invocation, RandomFaults, Result, Sim, always, sometimes,
 };
 
+#[doc(no_inline)]
+pub use crate::RandomKind;
 #[cfg(feature = "proptest")]
 pub use crate::inputs::draw;

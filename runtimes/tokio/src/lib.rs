@@ -20,7 +20,7 @@ pub mod plumbing;
 mod program;
 mod testing;
 
-pub use seedbed_format::{CrashLoss, CrashMoment, RandomKind};
+pub use seedbed_format::{CrashLoss, CrashMoment};
 pub use seedbed_linux::describe::Decoder;
 
 #[cfg(not(has_runtime))]
