@@ -79,7 +79,7 @@ pub struct Subject {
     pub fields: Vec<String>,
     /// The client operation whose result a check of the history has rejected, if it names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub culprit: Option<crate::OpId>,
+    pub culprit: Option<crate::util::id::OpId>,
     /// The cited operations of a history that a hosted program has recorded itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub calls: Vec<crate::node::hosted::CitedCall>,
