@@ -19,7 +19,7 @@ const FAULT_BUDGET: ShrinkOptions<'_> =
 const INPUT_RUNS_MAX: u64 = 400;
 /// Long runs get fewer tries: the inputs and the other timings each end after this many events.
 const EVENTS_MAX: u64 = 4_000_000;
-/// An event of a real program costs about this many of tokio's.
+/// Real programs are far slower to simulate, so each event of their runs counts this many times.
 const PROGRAM_WEIGHT: u64 = 30;
 
 /// The smallest failure so far.
